@@ -1,6 +1,7 @@
 /**
- * Applications that people have, in the smallest real use that their README shows. Each does half of its
- * work, then the head of the chain is killed, then it does the rest. It must see what it sees with Redis.
+ * Runs real applications, each in the smallest use that its README shows. An application does half of its
+ * work, the head of the chain is killed, and the application does the rest. Its results must equal those with
+ * Redis.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync } from 'node:fs'
@@ -10,7 +11,9 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { STORY_TIMEOUT_MS, startTestCluster } from '../support/cluster.ts'
 import { type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 
-/** The applications stay here, because their installation takes longer than all tests. */
+/**
+ * The applications stay installed in this folder, because installing them takes longer than all the tests.
+ */
 const FOLDER = join(tmpdir(), 'catenary-test-apps')
 
 let real: RealRedis
@@ -28,7 +31,7 @@ beforeAll(async () => {
 
 afterAll(() => real?.stop())
 
-/** Runs an application. @returns what it has seen. */
+/** Runs an application. @returns the results that it reported. */
 async function use(
   program: string,
   file: string,

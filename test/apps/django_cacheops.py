@@ -1,4 +1,4 @@
-"""django-cacheops keeps querysets, and invalidates them with scripts that build the names of their keys."""
+"""django-cacheops caches querysets, and invalidates them with scripts that build the names of their keys."""
 import json
 import os
 import sys
@@ -14,7 +14,7 @@ settings.configure(
     DEBUG=True,
 )
 django.setup()
-from django.contrib.auth.models import Group  # noqa: E402  they read the settings
+from django.contrib.auth.models import Group  # noqa: E402  these imports need the settings
 from django.core.management import call_command  # noqa: E402
 from django.db import connection  # noqa: E402
 

@@ -1,4 +1,4 @@
-/** Locks and semaphores. What was taken before the pause is still taken after it. */
+/** Locks and semaphores. A lock that was acquired before the pause is still held after it. */
 import { Redlock as Sesamecare } from '@sesamecare-oss/redlock'
 import Redis from 'ioredis'
 import { Mutex, Semaphore } from 'redis-semaphore'
@@ -6,7 +6,7 @@ import Redlock from 'redlock'
 import { half, port, report } from './rig.mjs'
 
 const redis = new Redis(port, '127.0.0.1')
-/** Both libraries have the same calls, but for this one. */
+/** The two libraries have the same methods, except for the one that releases a lock. */
 const release = (lock) => (lock.release ?? lock.unlock).call(lock)
 const seen = {}
 const after = []

@@ -13,7 +13,7 @@ PORT = int(os.environ["REDIS_PORT"])
 URL = f"redis://127.0.0.1:{PORT}"
 client = redis.Redis(port=PORT)
 settings.configure(CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": f"{URL}/1"}})
-from django.core.cache import cache  # noqa: E402  it reads the settings
+from django.core.cache import cache  # noqa: E402  this import needs the settings
 
 lock = client.lock("lock", timeout=60)
 add = client.register_script("return redis.call('INCRBY', KEYS[1], ARGV[1])")

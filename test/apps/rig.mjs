@@ -1,4 +1,6 @@
-/** What every application here needs: a port to talk to, and a pause in which the test may kill a server. */
+/**
+ * Helpers for the test applications: the port to connect to, and a pause in which the test may kill a server.
+ */
 import { once } from 'node:events'
 
 export const port = Number(process.env.REDIS_PORT)
@@ -9,7 +11,7 @@ export async function half() {
   await once(process.stdin, 'data')
 }
 
-/** Prints what an application has seen, and ends the process with all its connections. */
+/** Prints the results of an application, and ends the process with all its connections. */
 export function report(seen) {
   console.log(JSON.stringify(seen))
   process.exit(0)

@@ -1,7 +1,7 @@
 /**
- * Counts what the hot paths allocate. Unlike a time, a count is the same on every machine, busy or not. The
- * real cores and the real codec, three replicas in one process, without sockets and disks. Run it without
- * optimizing compilers and with a young generation that is never collected meanwhile, or it measures those:
+ * Measures how much memory the hot paths allocate. Unlike a time, this is the same on every machine, busy or
+ * not. Three replicas run in one process with the real cores and codec, without sockets or disks. Turn off
+ * the optimizing compilers, and make the young generation so large that it is never collected:
  *
  *     node --expose-gc --no-opt --no-sparkplug --min-semi-space-size=256 --max-semi-space-size=256 \
  *       dist/test/bench/allocations.js
@@ -47,14 +47,14 @@ const WARM_UP_TURNS = 30
 const TURNS = 60
 
 /**
- * Bytes of heap that one operation takes, on all replicas together, the client's side of the codec included.
+ * Heap bytes that one operation allocates on all replicas together, including the client's side of the codec.
  */
 export interface Allocations {
   readonly readBytes: number
   readonly writeBytes: number
 }
 
-/** A replica whose log is durable at once, and whose messages pass through their bytes. */
+/** A replica whose log is durable at once, and whose messages are encoded and decoded. */
 class Node implements Outbox {
   readonly replica: Replica
   readonly #outgoing = new Map<ServerId, ChainItem[]>()
@@ -91,7 +91,7 @@ class Node implements Outbox {
     return this.#replies.splice(0)
   }
 
-  /** The turn ends, and the log has it: what there is to say, as bytes. */
+  /** Ends an iteration of the event loop and makes the log durable. Returns the encoded outgoing messages. */
   endIteration(): [ServerId, Uint8Array][] {
     const { log, rewrites } = this.replica
     this.step({ type: 'durable', position: log.lastPosition, rewrites })
@@ -105,7 +105,7 @@ class Node implements Outbox {
   }
 }
 
-/** Three nodes that serve, head first. */
+/** Starts three serving nodes, head first. */
 function startNodes(): ReadonlyMap<ServerId, Node> {
   const ids = ['n1', 'n2', 'n3'].map(asServerId)
   const nodes = new Map(ids.map((id) => [id, new Node(id)]))
@@ -120,7 +120,7 @@ function startNodes(): ReadonlyMap<ServerId, Node> {
   return nodes
 }
 
-/** Turns until nobody has anything to say. */
+/** Runs iterations until no node has a message to send. */
 function settle(nodes: ReadonlyMap<ServerId, Node>): void {
   for (let busy = true; busy; ) {
     busy = false
@@ -133,7 +133,7 @@ function settle(nodes: ReadonlyMap<ServerId, Node>): void {
   }
 }
 
-/** A client's batch to one node, until it has every answer. */
+/** Sends a client's batch to one node, and runs until every request is answered. */
 function serve(nodes: ReadonlyMap<ServerId, Node>, id: string, messages: readonly ClientMessage[]): void {
   const node = nodes.get(asServerId(id)) as Node
   for (const message of decodeClientBatch(encodeClientBatch(messages))) {
@@ -150,7 +150,7 @@ function serve(nodes: ReadonlyMap<ServerId, Node>, id: string, messages: readonl
     throw new Error(`${answers.length} answers to ${messages.length} requests`)
 }
 
-/** Needs `--expose-gc`; see above for the rest. */
+/** Needs `--expose-gc` and the other flags at the top of this file. */
 function measureAllocations(): Allocations {
   const nodes = startNodes()
   const open = { type: 'open-session' } as const

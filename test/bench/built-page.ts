@@ -1,9 +1,9 @@
 import { type Browser, chromium, type Page } from 'playwright-core'
 
-/** The built page, from dist/test/bench/. */
+/** The URL of the built page. The path is relative to dist/test/bench/. */
 export const PAGE = new URL('../../page/index.html', import.meta.url)
 
-/** Lends a Chromium without a graphics card. */
+/** Runs `use` with a Chromium that has no GPU. */
 export async function withBrowser(use: (browser: Browser) => Promise<void>): Promise<void> {
   const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
   const browser = await chromium.launch({ executablePath, args: ['--disable-gpu'] })

@@ -1,6 +1,6 @@
 /**
- * Compares a client that caches with one that does not, in turns: strong reads of a thousand hot keys, alone,
- * with other keys among them, and with writes among them.
+ * Compares a client with a cache and a client without one, in interleaved rounds. The workloads are strong
+ * reads of a thousand hot keys: alone, mixed with reads of other keys, and mixed with writes.
  *
  *     node dist/test/bench/cached-reads.js [rounds]
  */
@@ -17,10 +17,12 @@ const HOT_KEYS = 1000
 const COLD_KEYS = 100_000
 const ROUND_MS = 1000
 const VALUE = 'v'.repeat(100)
-/** The clock is asked once in so many operations: it costs as much as a part of a cached read. */
+/**
+ * The clock is read only once per this many operations, because its cost is noticeable beside a cached read.
+ */
 const CLOCK_EVERY = 16
 
-/** Every twentieth operation is another one than a read of a hot key. */
+/** The workloads. In a mix, every twentieth operation is something other than a read of a hot key. */
 const MIXES = {
   'reads of hot keys': null,
   'one read in 20 is of another key': (client: Client, n: number) => client.get(`cold:${n % COLD_KEYS}`),
@@ -29,11 +31,11 @@ const MIXES = {
 
 type Other = (typeof MIXES)[keyof typeof MIXES]
 
-/** Spreads the keys, so that neighbours in time are not neighbours in the list. */
+/** Returns the nth hot key. The prime factor scatters consecutive numbers over the list of keys. */
 const hotKey = (n: number) => `hot:${(n * 7919) % HOT_KEYS}`
 
 async function measure(client: Client, other: Other, outstanding: number): Promise<number> {
-  // What a client has kept ends while the other one is measured.
+  // Fill the cache again: its entries expire while the other client is measured.
   await Promise.all(Array.from({ length: HOT_KEYS }, (_, n) => client.get(hotKey(n))))
   const endMs = performance.now() + ROUND_MS
   let next = 0

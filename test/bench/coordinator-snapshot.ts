@@ -53,10 +53,10 @@ function treeOf(count: number): ZnodeTree {
   return tree
 }
 
-/** The core alone: all at once, as it was before; and in slices. */
+/** Measures the core alone: a snapshot taken in one piece, and a snapshot taken in slices. */
 function measureCore(count: number): void {
   const tree = treeOf(count)
-  snapshotTree(tree) // warm
+  snapshotTree(tree) // warm-up
   const wholeMs = timed(() => createHash('sha256').update(snapshotTree(tree)).digest())
   const warm = new SnapshotWalk(tree)
   while (warm.next() !== null);
@@ -77,7 +77,7 @@ function measureCore(count: number): void {
   )
 }
 
-/** Starts the member on what its directory holds, and waits until it serves. */
+/** Starts the member from the data in its directory, and waits until it serves. */
 async function start(path: string, snapshotEntries: number) {
   const begun = performance.now()
   const id = 'coordinator-1'
@@ -110,10 +110,7 @@ async function inBatches(
   return longestMs
 }
 
-/**
- * A member at work: the longest time that its process did nothing else, and that a write took, with and
- * without snapshots.
- */
+/** Measures a running member with and without snapshots: its longest stall, and its slowest write. */
 async function measureMember(path: string, count: number): Promise<void> {
   let running = await start(path, Number.MAX_SAFE_INTEGER)
   const { client } = running
@@ -123,7 +120,7 @@ async function measureMember(path: string, count: number): Promise<void> {
     await running.stop()
     running = await start(path, entries)
     const write = (n: number) => running.client.setData(pathOf(n % count), DATA)
-    // The code is compiled meanwhile, and the first snapshot is taken.
+    // Warm-up: the JIT compiles the code, and the member takes its first snapshot.
     await inBatches(OUTSTANDING, 2000, write)
     const delay = monitorEventLoopDelay({ resolution: 1 })
     delay.enable()

@@ -1,6 +1,7 @@
 /**
- * Measures several builds in turns, each with its own servers and its own client, and prints the medians. A
- * build is the folder of a checkout. A Node.js program after `@` runs it instead of the present one.
+ * Measures several builds in interleaved rounds, each with its own servers and client, and prints the
+ * medians. A build is the folder of a checkout. A path after `@` names the Node.js binary to run that build
+ * with.
  *
  *     node dist/test/bench/interleaved-builds.js 3 ../before . .@/usr/local/bin/node26
  */

@@ -1,4 +1,4 @@
-/** Makes the pictures of the guide in docs/page again: `npm run screenshots`. */
+/** Regenerates the screenshots of the guide in docs/page: `npm run screenshots`. */
 import { openAt, withBrowser } from './built-page.ts'
 
 const SCREENS = {

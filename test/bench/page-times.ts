@@ -14,7 +14,7 @@ import { openAt, PAGE, withBrowser } from './built-page.ts'
 
 const DRAWN = 'new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))'
 
-/** A reader stays at least this long on a slide before a key leads from it to a run on the board. */
+/** The least time that a reader spends on a slide before pressing the key that starts a simulation. */
 const READING_MS = 1000
 
 const SHOWN = `(async () => {
@@ -22,7 +22,9 @@ const SHOWN = `(async () => {
   while (window.catenary.runner.loading || document.querySelector('[aria-busy=true]') !== null)
 })()`
 
-/** Presses a real key. The time includes its wait for a busy page, and ends when the whole stop is drawn. */
+/**
+ * Presses a key and measures the time until the next stop is fully drawn, including any wait for a busy page.
+ */
 async function timeOf(page: Page, key: string): Promise<number> {
   await page.evaluate(`void (window.took = new Promise((resolve) => addEventListener('keydown',
     ({ timeStamp }) => ${SHOWN}.then(() => resolve(performance.now() - timeStamp)), { once: true })))`)

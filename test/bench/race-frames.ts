@@ -1,6 +1,6 @@
 /**
- * Measures the frames a second of each race at 1x, in Lecture view and without a graphics card. Playing
- * begins as soon as the race is shown, so the time in which it is still being recorded is included.
+ * Measures the frame rate of each race at speed 1x, in Lecture view and without a GPU. Playback begins as
+ * soon as the race is displayed, so the result includes the time in which the race is still being recorded.
  */
 
 import { LOAD_FROM_MS, RACE_MS } from '../../learn/page/race/conditions.ts'
@@ -29,7 +29,7 @@ await withBrowser(async (browser) => {
   for (const { id, title } of RACES) {
     const page = await openAt(browser, `15/${id}`)
     await page.evaluate('window.catenary.set({ lecture: true, guideOpen: false })')
-    // This moment has no still, so the frames count only once the clusters run.
+    // There is no precomputed picture for this moment, so frames are counted only once the clusters run.
     await page.locator('.race-time input').fill(String(LOAD_FROM_MS + 1))
     await page.locator('.lanes[aria-busy=false] .lane').first().waitFor()
     const lengths = (await page.evaluate<number[]>(PLAY)).sort((a, b) => a - b)

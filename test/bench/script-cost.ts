@@ -45,7 +45,7 @@ function run(requests: readonly (readonly string[])[], seq: number): void {
   }
 }
 
-/** @returns microseconds of the processor for each program. */
+/** @returns the CPU time per program, in microseconds. */
 function costOf(requests: readonly (readonly string[])[]): number {
   for (let i = 1; i <= PROGRAMS / 10; i++) run(requests, i)
   const begun = process.cpuUsage()

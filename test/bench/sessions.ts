@@ -1,6 +1,6 @@
 /**
- * Many silent sessions with many watches, held by three coordinators: what each member needs, which sessions
- * ended that should not have, and whether everyone who watches a change is told of it.
+ * Opens many idle sessions with many watches on three coordinators. Reports the resources that each member
+ * needs, the sessions that expired wrongly, and whether every watcher was notified.
  *
  *     node --max-old-space-size=4096 dist/test/bench/sessions.js --sessions 10000 --minutes 10
  */
@@ -18,7 +18,7 @@ import { SilentSession } from './silent-session.ts'
 
 const HOST = '127.0.0.1'
 const TIMEOUT_MS = 30_000
-/** Connections that are being opened at one time. */
+/** Number of connections that are opened concurrently. */
 const OPENING = 200
 const REPORT_MS = 15_000
 const NODES = 100
@@ -36,7 +36,7 @@ const { values } = parseArgs({
   },
 })
 
-/** Resident memory of a process in MiB: now, and the most that it ever had. */
+/** Resident memory of a process in MiB: the current value and the peak. */
 function memoryOf(pid: number | null): readonly [now: number, peak: number] {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')
   const mib = (line: RegExp) => Math.round(Number(line.exec(text)?.[1] ?? 0) / 1024)
@@ -70,7 +70,7 @@ async function main(directory: string): Promise<void> {
     for (let n = 0; n < NODES; n += 1) await zk.create(`/watched/n${n}`, 'x')
     report(cluster, 'before')
     const startedMs = performance.now()
-    // Some znodes that many watch, and some that this session alone waits for.
+    // Each session watches some shared znodes, and some that no other session watches.
     const ports = members.map(({ name }) => cluster.port(name))
     const sessions = await openAll(ports, count, (n) =>
       Array.from({ length: watches }, (_, w) =>
@@ -101,7 +101,7 @@ async function main(directory: string): Promise<void> {
   }
 }
 
-/** Every znode that exists changes: everyone who watches it hears of it. */
+/** Changes every existing znode, so that every session that watches it must get an event. */
 async function changeAll(
   zk: ReturnType<typeof coordinator>,
   sessions: readonly SilentSession[],

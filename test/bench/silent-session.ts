@@ -8,7 +8,7 @@ import { decodeConnectResponse, encodeRequest, readReply } from '../../protocol/
 /** A session that watches and pings, and nothing else: small, so that one process holds thousands. */
 export class SilentSession {
   isOpen = true
-  /** Watch events so far. */
+  /** Number of watch events received so far. */
   events = 0
   readonly #socket: Socket
 
@@ -22,7 +22,7 @@ export class SilentSession {
     })
   }
 
-  /** @throws the connection ends before all is watched. */
+  /** @throws if the connection closes before all watches are set. */
   static open(
     { host, port }: Address,
     { timeoutMs, paths }: { readonly timeoutMs: number; readonly paths: readonly string[] },

@@ -26,8 +26,8 @@ interface Cost {
 }
 
 /**
- * Three coordinators, three data servers with one chain, eight clients that each ask for something once a
- * second. Nothing fails.
+ * A cluster without faults: three coordinators, one chain of three servers, and eight clients that each send
+ * one request a second.
  */
 const calm = (pace: number): Partial<ClusterShape> => ({
   coordinators: 3,

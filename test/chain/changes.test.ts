@@ -1,4 +1,7 @@
-/** The changefeed of one replica: what it answers, when it waits, and what it keeps of whoever waits. */
+/**
+ * Tests the changefeed of one replica: what it answers, when it waits, and what it stores for a waiting
+ * request.
+ */
 
 import { describe, expect, test, vi } from 'vitest'
 import type { Outbox } from '../../chain/events.ts'
@@ -21,7 +24,7 @@ import {
 const incarnation = asIncarnation(1)
 const n1 = asServerId('n1')
 
-/** The only member of its chain: what it writes is committed when its disk has it. */
+/** Creates the only member of a chain. Its writes are committed as soon as they are on its disk. */
 function soleMember(
   limits: { changesPageBytes?: number; waitingReadsMax?: number; retainedBytesMax?: number } = {},
 ) {
@@ -81,7 +84,7 @@ function soleMember(
         out,
       )
     },
-    /** The disk has everything, and the turn ends. */
+    /** Makes all entries durable, and ends the iteration. */
     commit() {
       step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites }, out)
       step(replica, { type: 'flush' }, out)
@@ -213,7 +216,7 @@ test('a position of a log that was set back since, by a restore or a reset, is l
   const [committed, held] = [one.changes(1), one.changes(2)]
   one.commit()
   expect([withoutLease, committed, held].map(one.shown)).toEqual([null, '2by next 2', null])
-  // The new log has grown beyond it, and another entry stands there.
+  // The new log has grown past the client's position, but has a different entry at that seq.
   expect([one.changes(1, { epoch: 1 }), one.changes(1, { epoch: 2 })].map(one.shown)).toEqual([
     '2by next 2',
     'POSITION_LOST',

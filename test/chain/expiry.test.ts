@@ -1,4 +1,6 @@
-/** Expiry while slots move, and while very many keys expire at once. The scenarios have the rest. */
+/**
+ * Tests expiry while slots move, and while very many keys expire at once. test/scenarios has the other cases.
+ */
 import { describe, expect, test } from 'vitest'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
@@ -24,7 +26,7 @@ function seedMany(head: LoneHead, prefix: string, expiresAt: number): void {
   for (let i = 0; i < MANY; i++) head.seed(`${prefix}${i}`, expiresAt)
 }
 
-/** Returns two chains, of which the first has given the slot up, and the second holds all of it. */
+/** Returns two chains: the first has given up the slot, and the second holds a full copy of it. */
 function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead] {
   const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
   seed(source)
@@ -54,7 +56,7 @@ describe('a key that stays expires behind many expired keys', () => {
     target.seed('stays', 501)
     target.tick()
     expect([target.has('stays'), target.store.keyCount]).toEqual([false, MANY])
-    // They are not looked at again, until they are its own.
+    // The target does not scan the copied keys again until it owns their slot.
     target.run({ type: 'tick' })
     expect(target.store.read.items).toBeLessThan(20)
     target.configure({ moved: MOVED })

@@ -1,4 +1,4 @@
-/** The part of the log that is kept for others: whatever form it has, it says the same. */
+/** Tests the entries that a replica keeps for other replicas: they are the same in every form of storage. */
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

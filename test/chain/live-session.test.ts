@@ -48,7 +48,8 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
         const seq = asSeq(i + 1)
         live.apply(seq, origin)
         list = [...list.filter((kept) => kept.origin.requestNumber >= origin.answeredBelow), { seq, origin }]
-        if (i === copiedAt) live = LiveSession.of(live.record) // as a snapshot, or a restart, brings it
+        // Rebuilt from its record, as after a snapshot or a restart.
+        if (i === copiedAt) live = LiveSession.of(live.record)
         expect(live.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
         expect(live.count).toBe(list.length)
         expect(live.bytes).toBe(list.reduce((sum, kept) => sum + resultBytes(kept.origin.result), 0))

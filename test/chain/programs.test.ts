@@ -15,7 +15,7 @@ const put = (bytes: number): Mutation => ({
   expiry: { type: 'set', atWallMs: asMillis(0) },
 })
 
-/** What a head makes of the outcome of a program. */
+/** Evaluates a call as the head does, for a program that has the given outcome. */
 const called = (outcome: ProgramOutcome, keepsResult = true) =>
   evaluate(CALL, {
     newest: () => null,

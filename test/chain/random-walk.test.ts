@@ -6,7 +6,7 @@ const seed = Number(process.env['SEED'] ?? 0)
 const steps = Number(process.env['STEPS'] ?? 0)
 const factor = Number(process.env['WALKS'] ?? 1)
 
-/** Walks that begin with consecutive seeds. A walk that breaks a promise is run again with its trace. */
+/** Runs random walks with consecutive seeds. A walk that violates a guarantee is run again with its trace. */
 function walkMany(options: { first: number; count: number; steps: number }): {
   strongReads: number
   acknowledged: number

@@ -61,14 +61,14 @@ describe('recovery', () => {
       const rng = new Rng(seed)
       const { world, clients } = walk({ seed, steps: 250 })
       for (const { log, store } of world.servers) {
-        if (log.droppedUpTo > 0) continue // its front rests on the newer states of the store
+        if (log.droppedUpTo > 0) continue // a trimmed log works only with the newer states of the store
         for (let i = 0; i < 12; i++) {
           const records = log.records.slice(0, rng.below(log.records.length + 1))
           const { replica, added } = restored(records, store.copyOf(rng.below(store.stateCount)))
           if (replica.log.last === 0) empty++
           else whole++
           expectCommittedState(replica, clients)
-          // What it says to the log joins what is there: a second recovery finds the same.
+          // Add the records that the recovery wrote to the log. A second recovery must give the same result.
           const again = restored([...records, ...added], replica.store as MemoryStore).replica
           expect(again.log.lastPosition).toEqual(replica.log.lastPosition)
           expect(again.log.commit).toEqual(replica.log.commit)
@@ -114,7 +114,7 @@ describe('an entry that cannot be read', () => {
 
   test('is said, leaves a gap that nothing is applied over, and what follows keeps its place', () => {
     const store = new MemoryStore()
-    // 3 shared its record with 2, so that nobody knows where it began.
+    // Entry 3 is missing: it was in the same record as the corrupt entry 2, so its start is unknown.
     const records = [member, entryRecord(1), unreadable(2), entryRecord(4), entryRecord(5), commit]
     const { replica, added } = restored(records, store)
     expect([replica.log.commit.seq, replica.log.last, store.meta.applied.seq]).toEqual([1, 5, 1])

@@ -15,10 +15,10 @@ import {
 } from '../../protocol/ids.ts'
 import { type ChainServer, ChainWorld, type Effect } from '../support/chain-world.ts'
 
-/** What a replica can be. A new role, event or message does not compile until every row and column has it. */
+/** The roles of a replica. A new role, event or message does not compile until the tables below cover it. */
 type Role = 'stranger' | 'joiner' | 'waiting' | 'head' | 'middle' | 'tail' | 'only' | 'retired'
 type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessage['type']
-/** Effects of the event and the flush behind it; `-` = none. */
+/** The effects of the event and of the flush after it. `-` means none. */
 type Expected = string
 
 /** Four servers; n1, n2 and n3 are members, entry 1 is committed, entry 2 is dirty everywhere. */

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { printScenario, scenarioFiles } from '../support/scenario-file.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
 
-// REWRITE=1 npx vitest run test/chain/scenarios.test.ts writes down the present behaviour: review the
-// difference like code.
+// `REWRITE=1 npx vitest run test/chain/scenarios.test.ts` writes the current behaviour into the scenario
+// files. Review the diff like code.
 for (const file of scenarioFiles('test/scenarios')) {
   test(file.title, () => {
     const world = new ScenarioWorld()

@@ -26,7 +26,7 @@ import { slotOf } from '../../protocol/slots.ts'
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOf(key)]] }
 
-/** The only member of a chain, with a disk that takes no time. */
+/** Creates the only member of a chain. Its disk writes finish at once. */
 function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const replica = createReplica({ chain, self, incarnation, store: new MemoryStore(), limits })
   const told: ChainMessage[] = []
@@ -58,7 +58,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     replies,
     turn,
     configure,
-    /** A turn whose entries do not reach the disk. */
+    /** Runs an iteration whose entries do not reach the disk. */
     withoutDisk(event: ReplicaEvent) {
       step(replica, event, out)
       step(replica, { type: 'flush' }, out)
@@ -66,7 +66,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     hear(other: { told: ChainMessage[] }) {
       for (const message of other.told.splice(0)) turn({ type: 'message', from: self, message })
     },
-    /** Returns the answer; `undefined`: the read waits. */
+    /** Returns the answer, or `undefined` if the read waits. */
     read(keys: Key[], type: 'strong' | 'eventual' = 'strong') {
       const [options, holder] = [
         { consistency: { type }, atLeast: NO_SEQ },
@@ -106,7 +106,7 @@ test('a head asks for more keys when the last ones have committed, and for more 
   expect(questionsAfterPage()).toBe(0)
   target.turn({ type: 'tick' })
   expect(target.told).toHaveLength(1)
-  source.increment(3000) // more than one page holds
+  source.increment(3000) // more than fits into one page
   expect(questionsAfterPage()).toBe(1)
 })
 
@@ -144,7 +144,7 @@ test('a late page of a move that was taken back does not count for the next move
   expect(target.replica.store.get(key)).toBeNull()
 })
 
-/** The slot of `key` has been given up and copied. That of `other` stays. */
+/** Sets up a move in which the slot of `key` has been given up and copied. The slot of `other` stays. */
 function copied(limits: Partial<ChainLimits> = {}) {
   const [source, target] = [headOf(MOVE.from, limits), headOf(MOVE.to)]
   const talk = () => {
@@ -159,14 +159,15 @@ function copied(limits: Partial<ChainLimits> = {}) {
 
 test('the old chain deletes 512 keys at a time, and waits for ticks only while clients write', () => {
   const { replica, turn, configure, increment } = headOf(MOVE.from)
-  const own = asKey('{other}') // it sorts after the others
+  const own = asKey('{other}') // this key sorts after the other keys
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
   configure(2, { slots: [[slotOf(own), slotOf(own)]], moved: { number: 1, with: MOVE.to } })
   const leftAfter = (event: () => void) => {
     event()
     return replica.store.keyCount
   }
-  // Each of these turns ends with the next step, which commits in the turn after it.
+  // Each iteration ends by deleting the next batch of keys, and that batch commits in the following
+  // iteration.
   expect(leftAfter(() => turn({ type: 'tick' }))).toBe(2000 - 512)
   expect(leftAfter(() => turn({ type: 'flush' }))).toBe(2000 - 1024)
   expect(leftAfter(() => increment(5, own))).toBe(2001 - 1536)

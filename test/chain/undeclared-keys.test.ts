@@ -34,7 +34,10 @@ const MOVE: SlotMove = {
 }
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
-/** The program is the name of a key. It answers with the value of that key; after a `+` it also sets it. */
+/**
+ * A fake program runner. The program is the name of a key, and its result is the key's value. With a `+`, the
+ * program also sets the key.
+ */
 const programRunner: ProgramRunner = ({ payload }, state) => {
   const text = Buffer.from(payload).toString('latin1')
   const key = asKey(text.replace('+', ''))
@@ -48,7 +51,7 @@ const call = (text: string): Call => ({
   payload: Buffer.from(text, 'latin1'),
 })
 
-/** The head of a chain, whose disk takes no time. */
+/** Creates the head of a chain. Its disk writes finish at once. */
 function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}) {
   const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), programRunner })
   const [sent, replies]: [ChainMessage[], string[]] = [[], []]
@@ -98,11 +101,11 @@ test('a read of an undeclared key that is dirty is discarded, and repeated when 
   const head = headOf([n1, n2])
   expect(head.read(call(other))).toEqual(['none'])
   head.write({ type: 'put', key: other, value: Buffer.from('new'), expiry: NEVER, condition: null })
-  // The tail has committed and shown the new value, but its ack is still on the way.
+  // The tail has committed the new value and returned it to a client, but the ack is still in flight.
   expect(head.read(call(other))).toEqual([])
   expect(head.sent.at(-1)).toMatchObject({ type: 'version-query', query: 1 })
   const commit = head.replica.log.last
-  // A key that is written all the time does not make the read wait again.
+  // Further writes of the key do not make the read wait again.
   head.write({ type: 'put', key: other, value: Buffer.from('newer'), expiry: NEVER, condition: null })
   const message = { type: 'version-reply', epoch, query: 1, commit } as const
   expect(head.handle({ type: 'message', from: n2, message }).at(-1)).toBe('new')
@@ -134,6 +137,6 @@ test('a run that has used a slot that was given up waits for the end of the move
   const moved = { number: MOVE.number, with: MOVE.to }
   const config = { ...before, epoch: asEpoch(2), slots: rangesWithout(ALL, MOVE.slots), moved }
   expect(head.handle({ type: 'config', config })).toEqual(['WRONG_CHAIN', 'WRONG_CHAIN'])
-  // The copy that is left here is not shown.
+  // The head still has a stale copy of the moved key, and must not return it.
   expect(head.read(call(other))).toEqual(['CROSS_CHAIN'])
 })

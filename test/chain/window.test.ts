@@ -45,7 +45,7 @@ function bytesOf(messages: readonly ChainMessage[]): number {
   return bytes
 }
 
-/** A sole member that is asked for everything by a joiner, which confirms nothing. */
+/** Creates a chain's only member. A joiner asks it for all data, and confirms nothing. */
 function soleMember() {
   const replica = createReplica({ chain: asChainId('c0'), self: n1, incarnation, store: new MemoryStore() })
   const sent: ChainMessage[] = []
@@ -122,7 +122,7 @@ test('entries and pages of a snapshot together stay below it, too; confirmations
   const { replica, sent, out, put, commitAll, link } = soleMember()
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()
-  link({ epoch: asEpoch(1), seq: asSeq(99) }, -1) // nothing that both have: a snapshot
+  link({ epoch: asEpoch(1), seq: asSeq(99) }, -1) // no common entry, so a snapshot is sent
   for (let i = 0; i < 20; i++) put(`dirty/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)
   const keys = new Set<string>()
@@ -165,7 +165,7 @@ test.each([
   expect(replica.downstream?.snapshot === null ? 'entries' : 'a snapshot').toBe(wanted)
 })
 
-/** Client sessions that keep so many results each. */
+/** Adds client sessions to the store, each with the given stored results. */
 function withResults(store: CleanStore, { sessions, results }: { sessions: number; results: WriteResult[] }) {
   let seq = 0
   for (let session = 1; session <= sessions; session++) {

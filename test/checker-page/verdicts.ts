@@ -1,7 +1,7 @@
 import type { KvInput, KvOutput, ModelName, Operation } from '../../sim/checker/operations.ts'
 import type { Conclusion, PartVerdict, Verdict } from '../../sim/checker/verdict.ts'
 
-/** `[process, input, output, call, return]`; without an output and a return, no answer came. */
+/** `[process, input, output, call, return]`. An unanswered operation has no output and no return time. */
 export type Row = readonly [string, unknown, unknown, number, number?]
 
 export function operationsOf(rows: readonly Row[]): Operation[] {
@@ -64,14 +64,15 @@ const lecture = (reader: readonly Row[]) =>
   ])
 
 /**
- * MIT 6.824's first history: `|-Wx0-| |-Wx1-|`, a write of 2 beside both, and one reader who saw 2, then 1.
+ * The first history of MIT 6.824: writes of 0 and then 1, a write of 2 concurrent with both, and one reader
+ * that saw 2, then 1.
  */
 export function lectureLinearizable(): Verdict {
   const operations = lecture([])
   return verdictOf('key-value', [partOf({ operations, longestPrefix: [0, 2, 3, 1, 4], stateAfter: 'x = 1' })])
 }
 
-/** Its second one: another reader saw 1, then 2. Each read must then come before the other. */
+/** The second history of MIT 6.824: another reader saw 1, then 2. The two readers need opposite orders. */
 export function lectureCycle(): Verdict {
   const operations = lecture([
     ['C4', get('x'), found('1'), 48, 68],
@@ -90,7 +91,10 @@ export function lectureCycle(): Verdict {
   ])
 }
 
-/** All that can stand in a bar: versions, comparisons that fail, no answers. */
+/**
+ * A history with everything that a bar of the chart can show: versions, failed comparisons and missing
+ * answers.
+ */
 export function mixed(): Verdict {
   const operations = operationsOf([
     ['n1:client-2', put('cart', 'apples'), { version: 3 }, 0, 2.1],
@@ -114,7 +118,9 @@ export function mixed(): Verdict {
   ])
 }
 
-/** Many keys, the `bad`th of which fails; its whole history is long, its smallest one short. */
+/**
+ * A long history of many keys. The key with the index `bad` fails, and its smallest failing history is short.
+ */
 export function long(count: number, keys: number, bad: number | null): Verdict {
   const parts = Array.from({ length: keys }, (_, key) =>
     longPart(`user:${key}`, Math.floor(count / keys), key === bad),

@@ -16,8 +16,8 @@ const withoutVersions = (calls: readonly Call[]) =>
   calls.filter(({ input }) => !JSON.stringify(input).includes('"version"'))
 
 /**
- * A transaction that wrote several keys at a version that no answer told. The checker does not remember that
- * these keys have the same version, so it may take a wrong history for a right one.
+ * True for a transaction that wrote several keys at a version that no answer revealed. The checker does not
+ * remember that these keys have the same version, so it may accept a wrong history.
  */
 const leavesVersionsOpen = ({ input, output }: Operation) =>
   typeof input === 'object' &&
@@ -27,7 +27,7 @@ const leavesVersionsOpen = ({ input, output }: Operation) =>
   !(output !== null && 'version' in (output as KvOutput))
 
 function agreeOn(severalKeys: boolean, isVersioned: boolean): void {
-  const runs = isVersioned ? 300 : 800 // all versions are guessed, too, which takes its time
+  const runs = isVersioned ? 300 : 800 // fewer runs, because guessing the versions is slow
   const count = { linearizable: 0, 'not-linearizable': 0, unknown: 0 }
   fc.assert(
     fc.property(callsOf({ severalKeys, maxLength: isVersioned ? 5 : 7 }), twist, (calls, changed) => {

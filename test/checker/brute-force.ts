@@ -1,6 +1,6 @@
 import type { KvExpect, KvInput, KvOutput, KvVersioned, Operation } from '../../sim/checker/operations.ts'
 
-/** A state without open questions: versions that no client has seen are guessed, all of them. */
+/** A fully known state of the store. Every version that no client has seen has a guessed value. */
 type Store = ReadonlyMap<string, { readonly value: string | null; readonly version: number }>
 
 /**

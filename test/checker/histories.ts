@@ -2,7 +2,7 @@ import type { Operation } from '../../sim/checker/operations.ts'
 
 type Draft<Input, Output> = Omit<Operation<Input, Output>, 'id'>
 
-/** `op('a', 1, 4, input, output)`; without an output it stays open. */
+/** Builds an operation: `op('a', 1, 4, input, output)`. Without an output, the operation is unanswered. */
 export function op<Input, Output>(
   who: string,
   call: number,

@@ -5,7 +5,7 @@ import { historyOf, op } from './histories.ts'
 
 const CLIENTS = 10
 
-/** Ten clients on one key of a correct store for long, some of whose writes were never answered. */
+/** Builds a long history of ten clients on one key of a correct store. Some writes are never answered. */
 function longHistory(count: number, wrongAt: number | null) {
   let bits = 1
   const random = () => {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { check } from '../../sim/checker/check.ts'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 
-/** Histories with known verdicts, beside the project: Porcupine's test data. */
+/** The folder with Porcupine's test data: histories with known verdicts. It is outside the repository. */
 const FOLDER = fileURLToPath(new URL('../../../shared/histories/', import.meta.url))
 const LINEARIZABLE_ETCD = ['002', '005', '007', '018', '025', '031', '038', '045', '048', '049']
 

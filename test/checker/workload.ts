@@ -3,13 +3,13 @@ import type { KvExpect, KvInput, KvOutput, KvVersioned, Operation } from '../../
 
 type KvOperation = Operation<KvInput, KvOutput>
 
-/** One call of a client, before anybody has run it. */
+/** A planned call of a client that has not been run yet. */
 export interface Call {
   readonly who: string
-  /** After the moment at which the client's last operation ended. */
+  /** The delay after the end of the client's previous operation. */
   readonly wait: number
   readonly takes: number
-  /** When it takes effect, as a part of its time; and whether its client hears of it. */
+  /** When the call is applied, as a share of its duration. `fate` says whether the client gets an answer. */
   readonly effect: number
   readonly fate: 'answered' | 'open' | 'open-late' | 'lost'
   readonly input: KvInput
@@ -78,8 +78,8 @@ export function callsOf(options: {
 /**
  * Runs calls on one correct store and records what clients see. With `isVersioned`, answers contain versions,
  * which grow with every write.
- * @param twist - changes the answer of that operation, counted among the answered ones. The result may be
- * wrong, or still right.
+ * @param twist - changes the answer of the nth answered operation. The history may then be wrong, or still
+ * right.
  */
 export function record(
   calls: readonly Call[],
@@ -123,7 +123,7 @@ function twistedOutput(output: KvOutput): KvOutput {
   return output.version === undefined ? output : { ...output, version: output.version + 1 }
 }
 
-/** One copy, one operation at a time. */
+/** A store with a single copy of the data, which runs one operation at a time. */
 class CorrectStore {
   readonly #values = new Map<string, { value: string; version: number }>()
   readonly #isVersioned: boolean

@@ -7,15 +7,15 @@ import { callsOf, record } from './workload.ts'
 
 type Draft = Omit<Operation<KvInput, KvOutput>, 'id'>
 
-/** What happens on a store with one mistake. `v`: a value and its version, where versions are recorded. */
+/** A history that a store with one bug produces. */
 interface WrongStore {
   readonly mistake: string
-  /** What the reason must say. */
+  /** The text that the checker's explanation must match. */
   readonly says: RegExp
   readonly story: (tell: Tell) => readonly Draft[]
 }
 
-/** Answers, with versions or without. */
+/** Builders of answers, with or without versions. */
 interface Tell {
   readonly found: (value: string, version: number) => KvOutput
   readonly shown: (value: string, version: number) => KvVersioned
@@ -151,7 +151,7 @@ const PLAIN: Tell = {
   done: () => ({}),
 }
 
-/** The story in the middle of other clients' work on other keys, which a correct store did. */
+/** Embeds the wrong history in a correct history of other clients and other keys. */
 function amid(story: readonly Draft[], noise: readonly Operation[], at: number, stretch: number) {
   const moved = story.map((each) => ({
     ...each,

@@ -1,4 +1,4 @@
-/** Commands are loaded when they are named. */
+/** Checks that the code of a command is loaded only when the command is used. */
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -21,7 +21,9 @@ test.each(['', '--help', '--config', 'stauts', 'toString'])('all are loaded for 
   expect(await wordsOf(first)).toEqual(await wordsOf('--version'))
 })
 
-/** Matches the path of an import of our own code, also one on demand. An import of types loads nothing. */
+/**
+ * Matches the path in a static or dynamic import of our own code. It skips type imports, which load nothing.
+ */
 const IMPORT = /(?:^(?:import|export) (?!type )[^'=]*|\bimport\(\s*)'(\.[^']+\.ts)'/gm
 
 test('`catenary server` and the other commands of a cluster load nothing of sim, compare or learn', () => {

@@ -1,4 +1,4 @@
-/** What the commands show of hashes. */
+/** Tests how the commands print hashes. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'

@@ -1,4 +1,4 @@
-/** `catenary import dump.rdb` and `catenary export --format resp`: the ways from Redis, and back. */
+/** Tests migration from Redis and back: `catenary import dump.rdb` and `catenary export --format resp`. */
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,10 @@ import { type Ended, MAIN, startCatenary } from './run-catenary.ts'
 const directory = mkdtempSync(join(tmpdir(), 'catenary-rdb-'))
 const file = join(directory, 'dump.rdb')
 const MEMBERS = Array.from({ length: 2100 }, (_, i) => `member ${i}`)
-/** A file of the folder `rdb`. Its script says how real servers have written them. */
+/**
+ * Returns the path of a file in the folder `rdb`. The script in that folder shows how real servers wrote the
+ * files.
+ */
 const fixture = (name: string) => join(import.meta.dirname, 'rdb', name)
 
 let real: RealRedis
@@ -79,7 +82,7 @@ async function fill(port: number, more: readonly string[] = []): Promise<void> {
   wire.close()
 }
 
-/** Lets the real Redis write a file. */
+/** Makes the real Redis save an RDB file, and returns its bytes. */
 async function saved(): Promise<Buffer> {
   await redis.save()
   const [, where = ''] = (await redis.config('GET', 'dir')) as string[]
@@ -97,7 +100,7 @@ test('the recipes of the docs move every type, database and time of expiry from 
   await redis.zadd('zset', ...MEMBERS.flatMap((name, i) => [i / 7, name]))
   await redis.pexpireat('list', 4_000_000_000_789)
   const state = await stateAt(real.port)
-  /** Makes keys of the same names with other types and times, and one key of another name. */
+  /** Creates conflicting keys (the same names with other types and expiry times), and one unrelated key. */
   const occupy = async (target: Redis) => {
     await target.set('hash', 'old', 'EX', 1000)
     await target.rpush('list', 'old')

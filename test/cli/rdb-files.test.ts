@@ -1,4 +1,4 @@
-/** The check of an RDB file, which comes before anything is stored. */
+/** Tests the validation of an RDB file, which runs before any key is stored. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -22,7 +22,7 @@ class FileInMemory extends MemorySource {
   }
 }
 
-/** Reads a file to its end. @returns the type of each item, or the reason against it. */
+/** Reads a whole file. @returns the type of each item, or the reason why the item is rejected. */
 const read = (bytes: Buffer): string[] =>
   Array.from(itemsOfRdb(new FileInMemory(bytes)), (item) => {
     if (item.type === 'other') return item.what

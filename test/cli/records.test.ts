@@ -92,7 +92,7 @@ describe('the importer', () => {
     expiresAt: null,
   })
 
-  /** A store whose puts end when the test says so. */
+  /** A store whose puts stay pending until the test completes them. */
   class HeldStore {
     readonly waiting: { key: string; end(error?: Error): void }[] = []
     readonly client = {

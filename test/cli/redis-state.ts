@@ -1,4 +1,4 @@
-/** Compares what two servers hold, both asked in the protocol of Redis. */
+/** Compares the data of two servers. Both are read through the Redis protocol. */
 import { Redis } from 'ioredis'
 
 const READS: Readonly<Record<string, readonly string[]>> = {
@@ -11,7 +11,7 @@ const READS: Readonly<Record<string, readonly string[]>> = {
 
 interface KeyState {
   readonly type: string
-  /** Milliseconds since 1970; -1: the key does not expire. */
+  /** Milliseconds since 1970, or -1 if the key does not expire. */
   readonly expiresAt: number
   readonly contents: readonly string[]
 }

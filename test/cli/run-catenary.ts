@@ -14,11 +14,11 @@ interface RunOptions {
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** Runs the built program to its end. */
+/** Runs the built program and waits until it exits. */
 export const catenary = (args: readonly string[], options: RunOptions = {}): Promise<Ended> =>
   startCatenary(args, options).ended
 
-/** Starts the built program. The variables of whoever runs the tests do not reach it. */
+/** Starts the built program. It does not inherit the settings in the developer's environment. */
 export function startCatenary(
   args: readonly string[],
   options: RunOptions = {},
@@ -31,7 +31,7 @@ export function startCatenary(
   const stderr: Buffer[] = []
   child.stdout.on('data', (chunk) => stdout.push(chunk))
   child.stderr.on('data', (chunk) => stderr.push(chunk))
-  child.stdin.on('error', () => {}) // it need not read all
+  child.stdin.on('error', () => {}) // the program may exit before it has read all input
   child.stdin.end(options.input ?? '')
   const text = (chunks: Buffer[]) => Buffer.concat(chunks).toString('utf8')
   const ended = new Promise<Ended>((resolve, reject) => {
@@ -41,7 +41,7 @@ export function startCatenary(
   return { ended, interrupt: () => child.kill('SIGINT') }
 }
 
-/** Runs as many at a time as the machine has room for. */
+/** Runs a function for each item, with as much concurrency as the machine allows. */
 export async function eachOf<Item>(
   items: readonly Item[],
   work: (item: Item) => Promise<void>,

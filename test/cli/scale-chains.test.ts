@@ -1,4 +1,7 @@
-/** The limits of `catenary scale --chains`. No manager runs, so the orders are given and not carried out. */
+/**
+ * Tests the limits of `catenary scale --chains`. No manager runs, so the orders are stored but never carried
+ * out.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { ensureFolders } from '../../coordinator/manager-process/cluster-znode.ts'

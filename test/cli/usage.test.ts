@@ -6,7 +6,7 @@ import { catenary, eachOf } from './run-catenary.ts'
 
 const NOBODY = '127.0.0.1:1'
 
-/** What completion offers after these words. */
+/** Returns the shell completions that are offered after these arguments. */
 async function completions(...words: string[]): Promise<string[]> {
   const { stdout } = await catenary(['--get-yargs-completions', 'catenary', ...words, ''], {
     env: { SHELL: '/bin/bash' },

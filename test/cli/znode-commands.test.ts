@@ -103,7 +103,7 @@ describe('against an ensemble', () => {
         .split('\n')
         .filter((line) => line !== '')
         .map((line) => JSON.parse(line) as { type: string; path: string; data?: string })
-    // It says nothing until something happens.
+    // The command prints nothing before the first event, so write until an event appears.
     await eventually('it watches', async () => {
       await client.setData('/shell/a', 'knock')
       return events().length > 0

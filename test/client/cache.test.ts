@@ -1,4 +1,4 @@
-/** A client that caches, at a real server. */
+/** Tests the client's cache against a real server. */
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { Delegations } from '../../chain/client-caches/delegation-table.ts'
@@ -25,7 +25,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** Strong reads that the server has answered. */
+/** Returns the number of strong reads that the server has answered. */
 const readsAtServer = () => solo.server.status().replicas[0]?.counters.localReads
 
 test('a client that caches sees every write that was acknowledged before', async () => {

@@ -45,7 +45,7 @@ const twoChains = () =>
     fakeChain({ chain: 'c1', servers: ['n2', 'n1'], share: [1, 2] }),
   ])
 
-/** How a promise was rejected. */
+/** Returns the error with which a promise is rejected. */
 async function rejection(promise: Promise<unknown>): Promise<StoreError> {
   const error = await promise.then(
     () => null,
@@ -57,7 +57,7 @@ async function rejection(promise: Promise<unknown>): Promise<StoreError> {
 
 const codeOf = async (promise: Promise<unknown>): Promise<ErrorCode> => (await rejection(promise)).code
 
-/** Waits, bounded, for something that needs no particular time. */
+/** Waits until the condition holds, for a limited time. */
 async function until(holds: () => boolean): Promise<void> {
   for (let i = 0; i < 2_000 && !holds(); i++) await new Promise((resolve) => setTimeout(resolve, 2))
   if (!holds()) throw new Error('it never came')
@@ -196,7 +196,7 @@ describe('operations', () => {
       expect(item.keyBytes).toEqual(new Uint8Array(Buffer.from(item.key)))
       break
     }
-    expect(cluster.received.length - before).toBe(2) // one page of each chain: it is lazy
+    expect(cluster.received.length - before).toBe(2) // the scan is lazy: one page from each chain
   })
 
   test('status asks every server, and reports those that do not answer', async () => {
@@ -246,7 +246,7 @@ describe('arguments', () => {
   })
 })
 
-/** A key of each half of the slots. */
+/** Returns one key from each half of the slots. */
 function keysOfTwoChains(): [string, string] {
   const keys = Array.from({ length: 100 }, (_, i) => `key-${i}`)
   const inFirst = keys.find((key) => slotOf(asKey(key)) < 8192)
@@ -303,7 +303,7 @@ describe('failures', () => {
     const { connect, cluster, network } = world()
     const client = await connect()
     expect(await client.increment('k')).toBe(1)
-    // The head applies it, and the connection breaks before its answer has left.
+    // The head applies the write, but the connection breaks before the answer is sent.
     cluster.intercept = (server, message) => {
       if (message.type !== 'write') return null
       cluster.intercept = () => null

@@ -14,14 +14,14 @@ function rng(seed: number): () => number {
 }
 
 /**
- * Definite refusals, after which the write may be tried again. An expired session is not among them, because
- * it leaves doubt for ever.
+ * Definite refusals, after which the write may be retried. An expired session is not listed, because then the
+ * outcome of the write stays unknown.
  */
 const REFUSALS: readonly ErrorCode[] = ['OVERLOADED', 'NOT_SERVING', 'NOT_HEAD', 'STALE_EPOCH']
 
 /**
- * Loses one message in ten, the answer to another, and refuses a third. The client cannot see what happened
- * to a write.
+ * Injects faults. Of ten requests, one is lost, one loses its answer, and one is refused. The client cannot
+ * see what happened to a write.
  */
 function faulty(draw: () => number): Intercept {
   return (server, message) => {

@@ -167,7 +167,8 @@ describe('a watch', () => {
     await hash.set('e', '5')
     await client.put('{w}h', 'plain')
     await hash.set('f', '6').catch(() => {})
-    // The head deletes the fields of the dead hashes now. Nobody is told.
+    // The head now removes the fields of the deleted hashes in the background. This must cause no change
+    // events.
     await vi.waitFor(() => {
       for (const { chain } of solo.server.status().replicas) {
         const store = solo.server.hosted(chain)?.store

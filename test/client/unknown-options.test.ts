@@ -1,4 +1,4 @@
-/** Callers in JavaScript can pass anything. What a call does not understand must change nothing. */
+/** Callers in JavaScript can pass anything. A call with an unknown option must change nothing. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { type Client, connect } from '../../client/index.ts'
@@ -7,7 +7,7 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 type Call = [method: string, ...args: unknown[]]
 
-/** Calls a method without the help of the compiler. A generator does its work when it is first asked. */
+/** Calls a method without type checks. A generator starts its work only when its first item is requested. */
 async function run(target: object, [method, ...args]: Call): Promise<unknown> {
   const result: { next?: () => unknown } | undefined = Reflect.apply(
     Reflect.get(target, method),
@@ -124,7 +124,7 @@ describe('the client of the store', () => {
 })
 
 describe('the client of the coordinators', () => {
-  // Nobody listens there, so a request that is not refused waits.
+  // No server listens on this port, so a request that passes the client's checks would hang.
   const client = coordinator({ servers: '127.0.0.1:1' })
   afterAll(() => client.close())
   const refusal = { code: 'BAD_ARGUMENTS' }

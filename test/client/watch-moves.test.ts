@@ -1,4 +1,4 @@
-/** Watches beside a chain c1 that has given its slots to c0 at version 20. */
+/** Tests watches in a cluster where chain c1 has given its slots to c0 at version 20. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watch } from '../../client/watch.ts'
@@ -11,7 +11,8 @@ const at = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
 const CHANGE = { ...at(31), key: asKey('k'), value: Uint8Array.of(1), expiresAtWallMs: asMillis(0) }
 
 /**
- * @param c1 - where the watch begins in the removed chain, or where it reads the snapshot of the living one.
+ * @param c1 - `fromSeq`: where the watch begins in c1, which has been removed. `pageAt`: the seq at which the
+ * watch reads a snapshot of c1, which still exists.
  */
 function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
   const snapshot = 'pageAt' in c1

@@ -1,4 +1,4 @@
-/** `client.watch` over servers that only pretend: what it asks for, and when. */
+/** Tests `client.watch` with fake servers: which requests it sends, and when. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Client } from '../../client/client.ts'
 import { connectOver } from '../../client/connect.ts'
@@ -47,7 +47,7 @@ test('what is written once it is ready, in order, with what a transaction wrote 
   expect([second?.key, second?.text()]).toEqual(['a:2', 'both'])
   expect([third?.key, third?.deleted, third?.seq]).toEqual(['a:1', true, second?.seq])
   expect((await watch.next()).done).toBe(true)
-  // Nobody has said that the last one was handled: its whole entry is shown again.
+  // The application never confirmed the last change, so the new watch repeats all changes of that entry.
   const again = await take(client.watch('a:', { fromSeq: watch.positions }), 2)
   expect(again.map(({ key, seq }) => `${seq} ${key}`)).toEqual(
     [second, third].map((c) => `${c?.seq} ${c?.key}`),
@@ -81,7 +81,7 @@ test('a slow reader is asked nothing for, and asks for no more than a page', asy
   expect(asked() - before).toBe(1)
 })
 
-/** A watch that does not end where a loop over it does. */
+/** Takes the first change without a loop, because leaving a loop would close the watch. */
 async function firstOf(watch: Watch): Promise<Watch> {
   expect((await watch.next()).value).toMatchObject({ key: 'slow:0' })
   return watch

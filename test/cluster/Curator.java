@@ -1,8 +1,8 @@
 /*
- * Apache Curator, which is told of one member alone, and loses it.
+ * Runs Apache Curator with the address of only one member, which is then killed.
  *
  * Usage: java Curator.java host:port name-of-that-member
- * Asks for its death on standard output (`stop NAME`), and waits for the answer on standard input.
+ * Prints `stop NAME` to have that member killed, and waits for the answer on standard input.
  */
 import java.io.BufferedReader;
 import java.io.InputStreamReader;

@@ -28,7 +28,7 @@ import { expectGuarded } from '../support/quota-guard.ts'
 
 const TICK_MS = 200
 const SESSION_TIMEOUT_MS = 3000
-/** Access lists of the tree are ZooKeeper's to hold, too. */
+/** The cluster has a secret, so Apache ZooKeeper must also enforce the ACLs of the tree. */
 const SECRET = 'of these servers alone'
 
 test(
@@ -87,14 +87,14 @@ async function putFenced(store: Client, key: string, value: string, token: numbe
   }
 }
 
-/** A holder that slept through the end of its lock writes too late. */
+/** A client is paused until it has lost its lock. Its late write must be refused by the fencing token. */
 async function fencedWrites({ connect, coordinator: open }: TestCluster): Promise<void> {
   const [store, sleeper, next] = [await connect(), open(), open()]
   const slept = await acquireLock(sleeper, '/locks/report')
   const waiting = acquireLock(next, '/locks/report')
   await putFenced(store, 'report', 'first', slept.token)
   await next.sync()
-  await next.delete(slept.path) // as the end of its session would
+  await next.delete(slept.path) // simulates the expiry of its session
   const held = await waiting
   await putFenced(store, 'report', 'second', held.token)
   await expect(putFenced(store, 'report', 'first, again', slept.token)).rejects.toThrow('somebody else')
@@ -103,7 +103,7 @@ async function fencedWrites({ connect, coordinator: open }: TestCluster): Promis
   await held.release()
 }
 
-/** Recipes know nothing of whose ensemble it is. */
+/** Checks that the recipes also work with Apache ZooKeeper as the ensemble. */
 async function recipesThere(clients: readonly [CoordinatorClient, CoordinatorClient]): Promise<void> {
   const [one, other] = clients
   const inside = await Promise.all(clients.map((client) => enterBarrier(client, '/barrier', 2)))
@@ -120,7 +120,10 @@ async function recipesThere(clients: readonly [CoordinatorClient, CoordinatorCli
   await simple.release()
 }
 
-/** Reads only the answer to the greeting: so short a session may end before a request is answered. */
+/**
+ * Reads only the answer to the handshake, because such a short session may expire before a request is
+ * answered.
+ */
 async function shortestSessionMs(server: string): Promise<number> {
   const address = addressIn(server)
   if (address === null) throw new Error(`${server} is not an address`)
@@ -130,8 +133,9 @@ async function shortestSessionMs(server: string): Promise<number> {
 }
 
 /**
- * Leases depend on this rule (docs/OPERATIONS.md): a session ends a timeout after the *leader* has received a
- * touch. Writes through a follower are no touches, so the last one before the follower's death may not count.
+ * Leases depend on this rule (docs/OPERATIONS.md): a session expires one timeout after the *leader* last
+ * learned that it is active. A write through a follower does not count as such a report, so the last write
+ * before the follower's death may not extend the session.
  */
 test(
   'Apache ZooKeeper ends a session a timeout after its leader heard of it: not earlier, and perhaps earlier than a timeout after the last write',
@@ -160,7 +164,7 @@ test(
         sent.push(performance.now())
         await victim.setData('/victim', String(n))
       }
-      signal(followerPlace ?? 0, 'SIGSTOP') // in the moment of the last write's reply
+      signal(followerPlace ?? 0, 'SIGSTOP') // right after the reply to the last write
       const endedAt = await ended
       signal(followerPlace ?? 0, 'SIGCONT')
       const [, previous = 0, last = 0] = sent

@@ -1,4 +1,4 @@
-/** Commands that make no sense, or too much of it: from the client library, and past its checks. */
+/** Tests invalid and oversized commands, sent through the client library and also past its checks. */
 import { describe, expect, test } from 'vitest'
 import { type Client, StoreError } from '../../client/index.ts'
 import { asKey, asMillis, asRequestNumber, asSessionId } from '../../protocol/ids.ts'
@@ -64,7 +64,7 @@ describe('sizes', () => {
       /^TOO_LARGE: .*8388609 .*8388608/,
     )
     expect(await client.get('larger')).toBeNull()
-    // An append that would grow it beyond the limit changes nothing.
+    // An append that would grow the value beyond the limit changes nothing.
     expect(await errorOf(client.append('large', 'x'))).toMatch(/^TOO_LARGE: append: .*8388609 .*8388608/)
     expect(await errorOf(client.prepend('large', 'x'))).toMatch(/^TOO_LARGE: prepend: .*8388609 .*8388608/)
     expect((await client.get('large'))?.value.length).toBe(LIMIT)
@@ -135,7 +135,7 @@ describe('answers that hold values', () => {
     }
     expect(refusals[2]).toBe('not refused: write-reply')
     expect(refusals[6]).toMatch(/^OVERLOADED: .*client session \d+, which has not said that they arrived/)
-    // Saying so is all it takes.
+    // Once the client confirms the earlier answers with `answeredBelow`, the server accepts writes again.
     const identity = { session, requestNumber: asRequestNumber(8), answeredBelow: asRequestNumber(8) }
     expect(await stranger.refusalOf(write(put('swapped', 1), identity))).toBe('not refused: write-reply')
     stranger.end()
@@ -212,7 +212,7 @@ describe('numbers', () => {
     const before = linesOf().length
     const stranger = await strangerAtHead()
     await until('it is greeted', () => stranger.isGreeted)
-    // A scan: client family, its kind, call, chain, strong, no token, prefix, after, limit.
+    // The fields of a scan request: client family, kind, call, chain, strong, no token, prefix, after, limit.
     stranger.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, wrong))
     await until('it is cut off', () => stranger.isClosed)
     await until('the log says so', () => linesOf().length > before)

@@ -1,4 +1,4 @@
-/** Directories, logs and disks that are not as they should be (ARCHITECTURE §9). */
+/** Tests wrong directories, corrupt logs and failing disks (ARCHITECTURE §9). */
 import { execFileSync } from 'node:child_process'
 import {
   mkdirSync,
@@ -30,7 +30,7 @@ function lastSegment(cluster: LocalCluster, name: string): string {
   return join(directory, last ?? '')
 }
 
-/** A bug ends a process with 70; a refusal to start, with 1 and one line. */
+/** Returns the line with which a process refuses to start. A refusal has exit status 1, and a bug has 70. */
 async function refusalOf(process: LocalProcess): Promise<string> {
   process.start()
   expect(await process.exited).toBe(1)
@@ -44,7 +44,7 @@ function flipByteInTheMiddle(file: string): void {
   writeFileSync(file, bytes)
 }
 
-/** Cuts so many bytes off what was written: after a kill many zeros are behind it. */
+/** Cuts `bytes` off the end of the written data. After a kill, the file has many zeros after that data. */
 function shorten(file: string, bytes: number): void {
   const content = readFileSync(file)
   const zerosAt = content.indexOf(Buffer.alloc(1000))
@@ -77,7 +77,7 @@ describe('logs', () => {
     return cluster.coordinators.find(({ name }) => name !== leader)?.name ?? ''
   }
 
-  /** Checks the keys at every replica in turn, because reads are spread. */
+  /** Checks the keys at every replica, because the client spreads its reads over the replicas. */
   async function checkAll(): Promise<void> {
     for (let round = 0; round < 3; round++) {
       const values = await client.getMany(Array.from({ length: KEYS }, (_, n) => `key/${n}`))
@@ -100,7 +100,7 @@ describe('logs', () => {
       await client.put('meanwhile', `${how} ${bytes}`)
       server.start()
       await cluster.untilWhole()
-      // Where the cut went between two records, nothing is half-written.
+      // If the file was cut exactly between two records, the server finds no incomplete record.
       const cut = server.output.split('incomplete record, which was cut').length - said
       if (cut > 0)
         expect(server.output.split('\n').findLast((line) => line.includes('which was cut'))).toContain(
@@ -198,7 +198,7 @@ test.skipIf(!MAY_MOUNT)(
         await client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count))
       const health = await healthz()
       expect(health.status).toBe(503)
-      // The log and a batch of the store race for the last bytes.
+      // Either the log or the store may be the first to find the disk full.
       expect(await health.text()).toMatch(/(log|store) in .*n2.* cannot be written: ENOSPC/)
       await untilDropped(cluster, 'n2')
       expect(cluster.process('n2').output).toMatch(/ENOSPC.*the disk failed: leaving every chain/)
@@ -206,7 +206,7 @@ test.skipIf(!MAY_MOUNT)(
       await client.put('without n2', 'x')
 
       expect(await cluster.process('n2').stop()).toBe(0)
-      // A log that was still well has given back what it had reserved.
+      // Fill the disk again: a log that had not failed has released its reserved space.
       expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
       expect(await refusalOf(cluster.process('n2'))).toMatch(/ENOSPC/)
       execFileSync('mount', ['-o', 'remount,size=200m', disk])

@@ -1,4 +1,7 @@
-/** What is refused at the start: ports and directories of others. One line, and a status that tells. */
+/**
+ * A process must refuse to start on another process's port or directory, with one line and a clear exit
+ * status.
+ */
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'

@@ -19,7 +19,7 @@ let strangers = 0
 export const helloOf = (from: string, listens = false): Uint8Array =>
   encodeFrame(encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none', versions: VERSIONS }))
 
-/** A connection to a native port that has said hello. */
+/** A raw connection to a native port, on which the hello has been sent. */
 export class Stranger {
   readonly replies: ServerMessage[] = []
   readonly socket: Socket
@@ -66,7 +66,7 @@ export class Stranger {
     return find() ?? { type: 'status-reply', call, json: 'the connection was closed' }
   }
 
-  /** The code and the message with which a command is refused. */
+  /** Sends a command, and returns the code and the message with which it is refused. */
   async refusalOf(message: (call: number) => ClientMessage): Promise<string> {
     const reply = await this.ask(message)
     if (reply.type === 'failed') return `${reply.failure.code}: ${reply.failure.message}`
@@ -98,7 +98,7 @@ export const put = (key: string, value: Uint8Array | number) =>
 export const bytes = (value: Uint8Array | number) =>
   typeof value === 'number' ? new Uint8Array(value) : value
 
-/** Throws bytes at a port and goes away, at the latest after a moment. */
+/** Sends bytes to a port, and disconnects after at most `staysMs`. */
 export function throwAt(port: number, garbage: Uint8Array | string, staysMs = 200): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect(port, HOST)
@@ -110,7 +110,7 @@ export function throwAt(port: number, garbage: Uint8Array | string, staysMs = 20
   })
 }
 
-/** Connects as often as it is told, a few at a time, and says nothing. */
+/** Opens `times` connections, a few at a time, and sends nothing on them. */
 export async function knockAt(port: number, times: number): Promise<void> {
   const knock = () =>
     new Promise<void>((resolve) => {
@@ -122,9 +122,9 @@ export async function knockAt(port: number, times: number): Promise<void> {
 }
 
 /**
- * Runs the tests of a file on one cluster, with a load beside them that must not suffer. Each test ends with
- * progress of the load, and the file with a check of its results. No error of the load is allowed, and no
- * process may report a bug.
+ * Runs the tests of a file on one cluster, while well-behaved clients put load on it. After each test the
+ * load must make progress, and at the end its results are checked. The load may see no error, and no process
+ * may report a bug.
  */
 export function besideLoad(
   options: Omit<LocalClusterOptions, 'directory' | 'entry'> = {},

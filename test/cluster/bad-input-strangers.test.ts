@@ -1,5 +1,5 @@
 /**
- * Connections of strangers to every port, which send anything but our protocol, or a little too much of it.
+ * Tests hostile connections to every port. They send bytes that are not our protocol, or exceed its limits.
  */
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -25,7 +25,9 @@ import {
 } from './bad-input-stranger.ts'
 
 const MIB = 1024 * 1024
-/** Far above what a server needs, far below what it would take if it took everything. */
+/**
+ * A memory limit: far above a server's normal use, and far below its use if it buffered all hostile input.
+ */
 const RESIDENT_MAX = 700 * MIB
 /** Length of the hello that n1 expects, for `slow`. */
 const HELLO_BYTES = 27
@@ -37,7 +39,7 @@ const length = (value: number) => {
   return header
 }
 
-/** The peer port of a coordinator is known to its members only. */
+/** Reads a coordinator's peer port from its command line, because clients are not told this port. */
 function peerPort(): number {
   const command = readFileSync(`/proc/${world().cluster.coordinators[0]?.pid}/cmdline`, 'utf8').split('\0')
   return Number(command[command.indexOf('--members') + 1]?.split(':')[1])
@@ -138,8 +140,8 @@ describe('not our protocol', () => {
   test('payloads that are small on the wire and large in memory', async () => {
     const { cluster } = world()
     const head = await memberAt(cluster, 'head')
-    // A get of ten million empty keys; seventeen thousand requests for the map; appends of entries without
-    // writes.
+    // Three requests: a get of ten million empty keys, 17,000 requests for the map, and appends of empty
+    // entries.
     const keys = Buffer.alloc(10 * MIB)
     keys.set(rawPayload(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0xff, 4))
     const manyMessages = rawPayload(1, Buffer.alloc(34_000, 5))
@@ -173,7 +175,7 @@ describe('our protocol, ill used', () => {
       highest = Math.max(highest, await memoryOf(head))
     }
     expect(highest).toBeLessThan(RESIDENT_MAX)
-    // It was refused further data, and everybody else is served.
+    // The server has stopped sending to the hostile client, and still serves other clients.
     expect((await (await open()).get('heavy'))?.value.length).toBe(8 * MIB)
     stranger.socket.destroy()
   })
@@ -197,7 +199,7 @@ describe('our protocol, ill used', () => {
     await until('it is answered all the same', () => answered > HELLO_BYTES || slow.destroyed)
     expect(slow.destroyed).toBe(false)
     slow.destroy()
-    // One that does not come to the end of its hello in five seconds is cut off.
+    // A client that does not finish its hello within five seconds is disconnected.
     const slower = connect(cluster.port('n1'), '127.0.0.1')
     let isClosed = false
     slower.on('error', () => {})

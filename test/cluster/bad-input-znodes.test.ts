@@ -1,4 +1,4 @@
-/** What an operator, or anybody with a ZooKeeper shell, may write into the tree by hand. */
+/** Tests invalid znodes that an operator, or anybody with a ZooKeeper shell, may write by hand. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -57,7 +57,7 @@ test('a registration that claims to hold data, in a form that makes no sense', a
     { c0: { epoch: 'one' } },
     { c0: { epoch: -1, last: 0, commit: 0 } },
   ]) {
-    // Draining, or the manager would let it join, and wait for it.
+    // Mark the fake server as draining. Otherwise the manager would add it to a chain and wait for it.
     await zk.ensurePath('/catenary/drain/x')
     await zk.create('/catenary/servers/x', registration({ holds }))
     await zk.sync()

@@ -178,7 +178,7 @@ describe('every method of the client on a real cluster', () => {
     }
     expect(seen).toEqual([...keys].sort())
     for await (const item of client.scan({ prefix: 'many/1' })) {
-      expect(item.key).toBe('many/1') // and the rest is not fetched
+      expect(item.key).toBe('many/1') // the remaining items are not fetched
       break
     }
   })

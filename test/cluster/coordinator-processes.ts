@@ -1,4 +1,4 @@
-/** Coordinators as processes of their own, without anything else of a cluster. */
+/** Runs coordinators as separate processes, without data servers. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
@@ -76,7 +76,7 @@ export class CoordinatorProcesses {
     await gone
   }
 
-  /** Which of these leads, as its `srvr` says. */
+  /** Returns the member of `of` that is the leader, according to the `srvr` command. */
   async leader(of: readonly number[]): Promise<number> {
     for (const number of of) if ((await this.#srvr(number)).includes('Mode: leader')) return number
     throw new Error('nobody leads')
@@ -94,7 +94,7 @@ export class CoordinatorProcesses {
     })
   }
 
-  /** Runs a command to its end. @throws with what it said, where it fails. */
+  /** Runs a command until it exits. @throws an error with the command's output, if the command fails. */
   async command(...args: string[]): Promise<string> {
     const child = spawn(process.execPath, [this.#entry, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
     let said = ''

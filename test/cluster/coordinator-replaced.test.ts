@@ -7,6 +7,6 @@ test('voters are replaced, the leader among them, while writes go on: none waits
 }, async () => {
   const { longestMs, writes } = await replaceVoters(builtEntry())
   console.log(`longest wait of ${writes} writes: ${longestMs.toFixed(0)} ms`)
-  // Far less on an idle machine. A member that leaves closes the connections of its clients.
+  // On an idle machine the wait is far shorter, because a leaving member closes its clients' connections.
   expect(longestMs).toBeLessThan(5000)
 })

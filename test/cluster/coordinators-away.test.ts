@@ -20,7 +20,7 @@ async function statuses({ cluster }: TestCluster): Promise<DataServerStatus[]> {
   return found.filter((status) => status !== null)
 }
 
-/** How many servers could answer a strong read by themselves. */
+/** Counts the servers that have a lease, and so could answer a strong read locally. */
 const leases = async (test: TestCluster) =>
   (await statuses(test)).filter(({ replicas }) => replicas[0]?.isLeaseValid).length
 
@@ -60,11 +60,11 @@ test(
 )
 
 /**
- * 1. A server stops, with a clean key and a lease.
- * 2. Its session ends; the others go on and overwrite the key.
- * 3. Reads of that key wait in its sockets when it wakes up, and more follow until it has joined again.
- * It may refuse them, or give the present answer. To itself it still looks like a member with everything
- * clean (trap 2).
+ * 1. A server is paused while it has a clean key and a lease.
+ * 2. Its session expires. The other servers continue and overwrite the key.
+ * 3. When it wakes up, reads of that key are waiting in its sockets, and more arrive until it has joined
+ *    again. It must refuse them or return the new value, although its own state still says that it is a
+ *    member and that the key is clean (trap 2).
  */
 async function pauseMember(test: TestCluster, position: Position): Promise<void> {
   const { cluster } = test

@@ -1,4 +1,6 @@
-/** Apache Curator and the Java client below it: they read `/zookeeper/config` by Apache's own parser. */
+/**
+ * Tests Apache Curator and the Java client that it uses. They parse `/zookeeper/config` with Apache's parser.
+ */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

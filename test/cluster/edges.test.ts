@@ -20,13 +20,13 @@ import { RedisWire } from '../support/redis-wire.ts'
 
 const sha = (bytes: Uint8Array) => createHash('sha1').update(bytes).digest('hex')
 
-/** Some cases let a key expire at once: whether it has been deleted yet is nobody's matter here. */
+/** Some cases make a key expire at once. It does not matter here whether such a key has been deleted yet. */
 const isOver = (expiresAtMs: number) => expiresAtMs > 0 && expiresAtMs < 1_000_000_000_000
 
 const line = (key: Uint8Array, value: Uint8Array, expiresAtMs: number) =>
   `${Buffer.from(key).toString('hex')} ${sha(value)} ${expiresAtMs}`
 
-/** Every key with its value and its expiry, as a client is shown them. */
+/** Returns every key with its value and expiry, as a client reads them. */
 async function contents(client: Client): Promise<string[]> {
   const items: string[] = []
   for await (const item of client.scan({ pageSize: 16 })) {
@@ -37,7 +37,9 @@ async function contents(client: Client): Promise<string[]> {
   return items
 }
 
-/** What `export`, `import`, `watch --json` and the feed of the NATS gateway make of every item. */
+/**
+ * Checks every item in the text formats of `export`, `import`, `watch --json` and the NATS gateway's feed.
+ */
 async function throughTexts(client: Client, count: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
     const record = { key: Buffer.from(keyBytes), value: Buffer.from(value), expiresAt }
@@ -60,13 +62,13 @@ async function tree(client: Listeners['znodes']): Promise<string[]> {
   )
 }
 
-/** Twenty seconds are enough for all of it on an idle machine; a busy one is waited for. */
+/** An idle machine needs twenty seconds for everything. This timeout allows for a busy machine. */
 const PATIENCE_MS = 300_000
 
-/** Number of largest values that go through all steps. */
+/** Number of maximum-size values that are kept for the later steps. */
 const LARGE_VALUES = 3
 
-/** What the cases did that they should not have done. */
+/** Sends all cases, and returns a description of each one that behaved wrongly. */
 async function sendAll(listeners: Listeners): Promise<string[]> {
   const wrong: string[] = []
   let large = 0
@@ -76,7 +78,7 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
       if (largeKey !== null && ++large > LARGE_VALUES) await listeners.client.delete(largeKey)
       if (!taken) wrong.push(`${name}: taken`)
     } catch (error) {
-      // A request that is too long for the coordinators ends its connection, as ZooKeeper does it.
+      // The coordinators close the connection of a request that is too long, as ZooKeeper does.
       const isDefinite = !(error instanceof StoreError) || error.outcome === 'definite'
       if (taken || !isDefinite) wrong.push(`${name}: ${(error as Error).message}`)
     }
@@ -84,7 +86,7 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
   return wrong
 }
 
-/** The tail is asked first, so after a join it is the newcomer that is copied. */
+/** Takes a backup. The tail is asked first, so after a join the backup comes from the new member. */
 async function backUp({ cluster, coordinator }: TestCluster, file: string): Promise<string[]> {
   await takeBackup(file, () => readClusterTree(coordinator()))
   const items: string[] = []

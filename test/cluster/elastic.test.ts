@@ -37,7 +37,7 @@ test(
       await until('a client of Redis knows who left', () => redis.nodes('slave').length === 2)
 
       for (const command of commandsBelow('## Settings')) await operator.type(command)
-      // All servers are members of something, or stand by: there is nothing to gain.
+      // Every server is already a member or a spare, so balancing has nothing to improve.
       for (const command of commandsBelow('**Balance.**')) await operator.type(command)
 
       const tail = (await membersOf(cluster)).at(-1) ?? ''

@@ -1,4 +1,4 @@
-/** Chains come and go, and slots are evened out, while clients write, watch and take backups. */
+/** Chains are added and removed, and slots are rebalanced, while clients write, watch and take backups. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

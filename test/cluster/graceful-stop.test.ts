@@ -34,7 +34,7 @@ test(
       await load.progress()
       load.cut('undisturbed')
 
-      // Nobody waits for the session of one that says good-bye to expire.
+      // After a graceful stop, the failover does not wait for the server's session to expire.
       for (const position of ['head', 'tail'] as const) {
         const name = await memberAt(cluster, position)
         await stop(cluster.process(name))

@@ -13,8 +13,8 @@ import { type Coordinators, type LocatedClient, withCoordinators } from '../supp
 const PIPELINED = 3000
 
 /**
- * Sends many creates at once. Those that happened must be in the order of the calls, with at most one gap:
- * those on their way when the member died.
+ * Pipelines many creates while a member dies. The applied creates must be in the order of the calls, with at
+ * most one gap: the requests that were in flight when the member died.
  */
 async function pipelineAcrossMove(coordinators: Coordinators, first: string) {
   const { client, member } = await connectedTo(coordinators, first)
@@ -34,7 +34,7 @@ async function pipelineAcrossMove(coordinators: Coordinators, first: string) {
   })
   const outcomes = await Promise.all(
     Array.from({ length: PIPELINED }, async (_, n) => {
-      // The last third is asked for as soon as another member has taken the session over.
+      // The last third of the requests is sent as soon as the session has moved to another member.
       if (n >= (PIPELINED * 2) / 3) await moved
       try {
         await client.create(`${folder}/n-`, String(n), { sequential: true })
@@ -56,7 +56,7 @@ async function pipelineAcrossMove(coordinators: Coordinators, first: string) {
   expect(outcomes.slice((PIPELINED * 2) / 3)).toEqual(Array(PIPELINED / 3).fill('done'))
   const [begin, end] = [missing[0]?.n ?? 0, missing.at(-1)?.n ?? -1]
   expect(missing.length, 'a gap in the middle of what was sent over one connection').toBe(end - begin + 1)
-  // The session is the same, and so is what hangs on it.
+  // The session is still the same, and has kept its state.
   expect(client.session.sessionId).toBe(sessionId)
   expect((await client.exists(here))?.ephemeralOwner).toBe(sessionId)
   console.log(
@@ -64,7 +64,7 @@ async function pipelineAcrossMove(coordinators: Coordinators, first: string) {
   )
 }
 
-/** A client goes on to the next member where the first one has no leader yet. */
+/** Connects a client to the member `first`. A client skips that member while the member has no leader. */
 async function connectedTo({ client: open }: Coordinators, first: string): Promise<LocatedClient> {
   let located = open({ first })
   await until(`a client is connected to ${first}`, async () => {
@@ -100,7 +100,7 @@ test('a session keeps its promises', { timeout: STORY_TIMEOUT_MS }, () =>
 
     await freshAfterLag(coordinators)
 
-    // A watch event comes before any reply that shows what it tells of.
+    // A watch event arrives before any reply that reflects the change.
     const writer = open({ first: await leader() }).client
     await writer.create('/watched', '0')
     const reader = await RawClient.connect(addressOf(coordinators, await follower()))
@@ -129,7 +129,7 @@ test('a session keeps its promises', { timeout: STORY_TIMEOUT_MS }, () =>
     }
     await reader.close()
 
-    // An expired session is refused, on the connection that it had and on a new one.
+    // An expired session is refused, both on its old connection and on a new one.
     const silent = await RawClient.connect(addressOf(coordinators, await follower()), { timeoutMs: 1000 })
     await silent.create('/silent', '', CREATE_FLAGS.ephemeral)
     await until('the session has expired', async () => {
@@ -145,8 +145,8 @@ test('a session keeps its promises', { timeout: STORY_TIMEOUT_MS }, () =>
 )
 
 /**
- * A member that was stopped is behind. It must not answer a session that has seen more before it has caught
- * up; `sync` brings it up to date.
+ * A paused member falls behind. Until it has caught up, it must not answer a session that has seen a newer
+ * state. `sync` brings it up to date.
  */
 async function freshAfterLag(coordinators: Coordinators): Promise<void> {
   const { cluster, client: open, follower, leader } = coordinators

@@ -1,4 +1,4 @@
-"""What kazoo, a ZooKeeper client that knows nothing of this project, does with our coordinators.
+"""Runs kazoo, an independent ZooKeeper client, against our coordinators.
 
 Usage: kazoo-smoke.py host:port,host:port,...
 """
@@ -55,7 +55,7 @@ def sequences(zk):
     assert made == [f"/smoke/queue/item-{n:010d}" for n in range(5)], made
     results = [zk.create_async("/smoke/queue/later-", sequence=True) for _ in range(100)]
     numbers = [int(result.get(timeout=WAIT)[-10:]) for result in results]
-    assert numbers == list(range(5, 105)), numbers  # asynchronous requests take effect in order
+    assert numbers == list(range(5, 105)), numbers  # asynchronous requests are applied in order
 
 
 def ephemerals(zk, other):

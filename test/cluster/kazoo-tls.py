@@ -1,4 +1,4 @@
-"""kazoo over TLS: it waits for the socket alone, although OpenSSL may hold what came in the same record.
+"""Tests kazoo over TLS. kazoo polls only the socket, so it misses data that OpenSSL has already buffered.
 
 Usage: kazoo-tls.py host:port ca.pem
 """
@@ -8,7 +8,7 @@ import threading
 
 from kazoo.client import KazooClient
 
-# Without an answer kazoo looks again when it sends a ping, a third of the session timeout later: that is longer than WAIT.
+# kazoo would find buffered data at its next ping, after a third of the session timeout. WAIT is shorter.
 TIMEOUT = 40
 WAIT = 10
 
@@ -17,7 +17,7 @@ zk.start(timeout=WAIT)
 zk.ensure_path("/watched")
 for number in range(20):
     told = threading.Event()
-    # The event, its reply and the others leave in one iteration of the member.
+    # The member sends the event and all the replies in one iteration.
     children = zk.get_children_async("/watched", watch=lambda event: told.set())
     made = [zk.create_async(f"/watched/{number}-{part}") for part in range(number % 4 + 1)]
     children.get(timeout=WAIT)

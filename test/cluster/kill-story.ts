@@ -8,7 +8,7 @@ export const SESSION_TIMEOUT_MS = 2000
 const SLACK_MS = 6000
 const CLEAN_READS_STALL_MAX_MS = 4000
 
-/** Kills each kind of member in turn under load, and lets it return. */
+/** Kills each kind of member under load, one after another, and restarts it. */
 export async function killEachMember(test: TestCluster, between?: (load: ClusterLoad) => Promise<void>) {
   const { cluster } = test
   const load = await ClusterLoad.start(test)
@@ -36,7 +36,7 @@ export async function killEachMember(test: TestCluster, between?: (load: Cluster
   expect(load.errors).toEqual([])
 }
 
-/** The data path does not notice. */
+/** Kills the coordinators' leader. Reads and writes must not be affected. */
 async function killRaftLeader({ cluster }: TestCluster, load: ClusterLoad): Promise<void> {
   const leader = await cluster.leader()
   if (leader === null) throw new Error('there is no Raft leader')

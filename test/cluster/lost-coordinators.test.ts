@@ -45,7 +45,7 @@ function giveTo(account: number, directory: string): void {
   for (const path of filesIn(directory)) chownSync(path, account, account)
 }
 
-/** Every disk of a coordinator is lost, and new ones begin at the same addresses. */
+/** Simulates the loss of all coordinators' disks, and starts empty coordinators at the same addresses. */
 async function loseCoordinators(cluster: LocalCluster): Promise<void> {
   await Promise.all(cluster.coordinators.map(({ name }) => cluster.wipe(name)))
   for (const process of cluster.coordinators) process.start()
@@ -96,7 +96,7 @@ test(
       expect(Number((await later.create('/app/n-', '', { sequential: true })).slice(-10))).toBeGreaterThan(1)
       await later.close()
 
-      // Now everything stops, and the data servers come back to coordinators that know nothing.
+      // Now everything stops, and the data servers restart with empty coordinators.
       await cluster.stop()
       await loseCoordinators(cluster)
       const [missing, ...others] = cluster.servers
@@ -153,7 +153,7 @@ test(
       await left.kill()
       const directory = cluster.dataDirectory(left.name)
       const own = process.getuid?.() ?? 0
-      // Coordinators have an account of their own, and operators are root.
+      // Coordinators run under their own Unix account, and operators run as root.
       const account = own === 0 ? 4242 : own
       chmodSync(cluster.options.directory, 0o711)
       giveTo(account, directory)
@@ -165,8 +165,8 @@ test(
       await until('every server has a lease', () => allLeased(cluster))
       await cluster.untilWhole()
 
-      // The lost coordinators return, and elect a leader. While no others answer, the data servers only find
-      // them.
+      // The lost coordinators return and elect a leader. While no other coordinators answer, the data servers
+      // can reach only these.
       for (const process of lost) process.start()
       await until('the lost ones have a leader', async () => {
         const statuses = await Promise.all(lost.map((process) => cluster.coordinatorStatus(process.name)))

@@ -25,7 +25,7 @@ async function putMany(client: Client): Promise<void> {
   }
 }
 
-/** Every one of the many keys, as one server holds it. */
+/** Checks all of the many keys on one server. */
 async function checkManyAt(test: TestCluster, server: string): Promise<void> {
   const direct = await DirectServer.open(test.cluster, server)
   for (let from = 0; from < KEYS; from += PAGE) {
@@ -62,7 +62,7 @@ test(
       await checkManyAt(test, spare)
 
       const coordinator = test.coordinator()
-      cluster.process(victim).start() // the spare from now on
+      cluster.process(victim).start() // it is now the spare
       await until('it can be drained', async () => (await coordinator.exists('/catenary/drain')) !== null)
       const drained = await memberAt(cluster, 'head')
       const drainedAt = performance.now()
@@ -74,7 +74,8 @@ test(
       await load.progress()
       load.cut(`${drained} drained in ${ms(performance.now() - drainedAt)}`)
       const steps = cluster.coordinators.map(({ output }) => output).join('\n')
-      // A machine that is very busy may cost it its session instead: then nobody has to ask it.
+      // On a very busy machine the server may lose its session first. Then the manager need not ask it to
+      // leave.
       if (!steps.includes(`"msg":"${drained} has lost its session`)) {
         expect(steps).toContain(`"msg":"${drained} is being drained: asked to leave c0"`)
         expect(steps).toContain(`"msg":"${drained} has stopped answering: dropped from c0"`)
@@ -99,7 +100,7 @@ test(
         const chains = ['c0', 'c1', 'c2', 'c3']
         const heads = await Promise.all(chains.map(async (chain) => (await membersOf(cluster, chain))[0]))
         const tails = await Promise.all(chains.map(async (chain) => (await membersOf(cluster, chain)).at(-1)))
-        // Chains are made as soon as three servers are there, perhaps before the fourth.
+        // Chains are created as soon as three servers have registered, perhaps before the fourth has.
         expect(new Set(heads).size, 'heads are spread').toBeGreaterThanOrEqual(3)
         expect(new Set(tails).size, 'tails are spread').toBeGreaterThanOrEqual(3)
 
@@ -157,7 +158,7 @@ test(
     ),
 )
 
-/** Why a read fails; null where it does not. */
+/** Returns the error of a read, or null if the read succeeds. */
 async function failure(client: Client): Promise<string | null> {
   try {
     await client.get('kept', { timeoutMs: 1500 })
@@ -168,7 +169,7 @@ async function failure(client: Client): Promise<string | null> {
   }
 }
 
-/** What the manager says that the chain waits for. */
+/** Returns the manager's explanation of what the chain is waiting for. */
 async function waiting({ cluster }: TestCluster): Promise<string> {
   const statuses = await Promise.all(cluster.coordinators.map(({ name }) => cluster.coordinatorStatus(name)))
   return JSON.stringify(
@@ -192,7 +193,7 @@ test(
       await client.put('kept', 'by the last')
       await cluster.process(middle).kill()
 
-      // Others who once were members hold less.
+      // Restart a former member. It has less data than the last member, so the chain must stay down.
       cluster.process(head).start()
       await until('the manager says what it waits for', async () =>
         (await waiting(test)).includes(`waits for ${middle} to return with its data`),
@@ -222,7 +223,7 @@ test(
       expect(whyStill).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
       console.log(`its last member was wiped: ${whyStill}`)
 
-      // The operator prefers what was, a moment ago, to nothing.
+      // The operator resets the chain to a former member, because slightly old data is better than none.
       await test.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server: head }))
       await until('the chosen one serves, and the wiped one joins', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(head)

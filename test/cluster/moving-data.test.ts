@@ -11,7 +11,9 @@ import { catenary } from '../cli/run-catenary.ts'
 import { memberAt, type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
 
-/** Lists of several records, which would show a write that happened twice, and many small keys. */
+/**
+ * Creates many small keys, and lists that span several records, in which a duplicated write would be visible.
+ */
 const FILL = `
   for i = 1, 20 do
     for item = 1, 2500 do redis.call('RPUSH', 'list ' .. i, item) end
@@ -48,7 +50,7 @@ const run = ({ cluster }: TestCluster, words: readonly string[], input: Buffer =
 
 const hasKeys = async (client: Client) => (await client.scan({ pageSize: 1 }).next()).done !== true
 
-/** Exports into the emptied Redis, which must then hold what it held at first. */
+/** Exports the data into the emptied Redis, which must then have its original data again. */
 async function expectAllBack(testing: TestCluster): Promise<void> {
   const { status, stdout, stderr } = await run(testing, ['export', '--format', 'resp'])
   expect(status, stderr).toBe(0)

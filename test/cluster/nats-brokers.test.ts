@@ -1,6 +1,6 @@
 /**
- * Whole clusters over realistic brokers: one of three dies, messages are lost and late, and clients need a
- * password.
+ * Tests whole clusters on realistic NATS brokers: one of three brokers dies, messages are lost or delayed,
+ * and clients need a password.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -17,7 +17,10 @@ const SLOW = { timeout: STORY_TIMEOUT_MS }
 /** A generous limit for a busy machine. The important figures are printed. */
 const STALL_MAX_MS = 10_000
 
-/** `seq key` of every change of the writers' own keys, in the order in which they were shown. */
+/**
+ * Collects `seq key` for every change of the writers' own keys, in the order in which the watch delivers
+ * them.
+ */
 function watchOwn(client: Client): Set<string> {
   const seen = new Set<string>()
   const pump = async () => {

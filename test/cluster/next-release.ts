@@ -53,7 +53,7 @@ const HINT: readonly Patch[] = [
   },
 ]
 
-/** The first free bit of the byte that tells what an entry has. An older reader refuses it. */
+/** The first free bit in the flags byte of an entry. An older reader refuses an entry with this bit. */
 const STAMPED = 32
 
 const STAMP: readonly Patch[] = [

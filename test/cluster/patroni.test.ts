@@ -1,4 +1,4 @@
-/** Patroni with its own times on an ensemble of ours: PostgreSQL never has two primaries. */
+/** Runs Patroni, with its own timeouts, on our coordinators. PostgreSQL must never have two primaries. */
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -66,7 +66,7 @@ async function story(coordinatorPorts: readonly number[]): Promise<void> {
 }
 
 const inRecovery = (node: PatroniNode) => node.ask('select pg_is_in_recovery()').catch(() => null)
-/** It is a replica, and hears its primary. */
+/** Checks that the node is a replica and is connected to its primary. */
 const follows = (node: PatroniNode) =>
   until(
     `${node.name} follows`,

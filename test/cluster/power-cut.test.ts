@@ -9,7 +9,7 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 /** Longer than any outage here. Clients wait, and their earlier requests happen exactly once. */
 const PATIENCE_MS = 60_000
 
-/** Everything that is given loses its power in the same moment. */
+/** Simulates a power cut of all the given processes at the same moment. */
 const cut = (processes: readonly LocalProcess[]) => Promise.all(processes.map((process) => process.kill()))
 
 async function comesBack(test: TestCluster, load: ClusterLoad, what: string): Promise<void> {
@@ -25,7 +25,7 @@ test(
   () =>
     withCluster({ sessionTimeoutMs: 3000 }, async (test) => {
       const { cluster } = test
-      // Before anybody has written anything: there is no entry that could tell who was a member.
+      // The power fails before the first write, so no log entry shows which servers were members.
       await cut(cluster.processes)
       for (const process of cluster.processes) process.start()
       await cluster.untilWhole()
@@ -58,8 +58,8 @@ test(
   'all data servers die, one soon after another: the first to die brings the chain back, if it is the first to return',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    // With such long sessions, the first one ends long before the others, and all of them long after the last
-    // death.
+    // With this long timeout, the first server's session expires well before the other sessions, and all of
+    // them expire well after the last server has died.
     withCluster({ coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster, connect }) => {
       await cluster.untilWhole()
       const [first, ...others] = cluster.servers
@@ -73,7 +73,7 @@ test(
         const manager = (await cluster.coordinatorStatus('coordinator-1'))?.['manager'] as ManagerStatus
         return manager.waiting.some(({ reason }) => reason.startsWith('c0 is down'))
       })
-      // Operators hear why, though nobody could be asked but the coordinators.
+      // The commands tell the operator why the chain is down, although only the coordinators are reachable.
       const coordinator = cluster.coordinatorAddresses.join(',')
       const why = /c0 is down: it waits for n1 or n2 or n3 to return with its data/
       expect((await catenary(['chain', 'list', '--coordinator', coordinator])).stdout).toMatch(why)

@@ -4,7 +4,7 @@ import { STORY_TIMEOUT_MS, type TestCluster, withCluster } from '../support/clus
 
 const WRITES = 40
 
-/** Name of the server that leads, as it says itself. */
+/** Returns the name of the server that reports itself as the leader. */
 async function leaderOf(cluster: LocalCluster): Promise<string | null> {
   for (const { name } of cluster.servers) {
     const status = await cluster.serverStatus(name)
@@ -23,7 +23,7 @@ async function killLeader({ cluster, connect }: TestCluster): Promise<void> {
   const write = async (i: number) => {
     const outcome = await client.put(`key-${i % 10}`, `value ${i}`)
     const version = outcome.applied ? outcome.version : 0
-    // One after the other, so that versions grow, whoever leads.
+    // The writes are sequential, so their versions must grow, even when the leader changes.
     expect(version).toBeGreaterThan(Math.max(0, ...acknowledged.values()))
     acknowledged.set(`key-${i % 10}`, version)
   }

@@ -14,7 +14,7 @@ from kazoo.handlers.threading import KazooTimeoutError
 
 HOSTS = sys.argv[1]
 WAIT = 20
-logging.lastResort = None  # that connections break is what this is about
+logging.lastResort = None  # broken connections are expected, so do not log them
 
 
 def connect():
@@ -34,7 +34,7 @@ def in_threads(acts):
     def run(act):
         try:
             act()
-        except Exception as error:  # told to the main thread
+        except Exception as error:  # reported to the main thread
             failures.append(error)
 
     threads = [threading.Thread(target=run, args=(act,), daemon=True) for act in acts]

@@ -85,8 +85,8 @@ async function nodeClient({ addresses, leader, killAndRestart }: Coordinators): 
     client.create('/npm/n-', Buffer.alloc(0), EPHEMERAL_SEQUENTIAL, done),
   )
   const events: { name: string; path: string }[] = []
-  // This client registers a watch when the answer comes. A request after the kill might be answered after the
-  // write.
+  // This client registers a watch only when the reply arrives. So set the watch before the kill: a later
+  // request might be answered after the write.
   await called((done) => client.getData('/npm', (event) => events.push(event), done))
   await killAndRestart(await leader())
   await called((done) => client.setData('/npm', Buffer.from('1'), -1, done))

@@ -1,6 +1,6 @@
 /**
- * Several chains on the same servers: each server leads one and follows others, and clients of Redis Cluster
- * reach every key.
+ * Tests several chains on the same servers. Each server is the head of one chain and a member of others.
+ * Redis Cluster clients must reach every key.
  */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -19,7 +19,7 @@ const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`)
 
 const COUNTERS = 400
 
-/** Counts in many keys without a pause. Every increment must count once. */
+/** Increments many keys without a pause. Every increment must be applied exactly once. */
 function load(increment: (key: string) => Promise<number>) {
   const counts = new Map<string, number>()
   let isOver = false
@@ -32,7 +32,7 @@ function load(increment: (key: string) => Promise<number>) {
       counts.set(key, count)
     }
   }
-  // Worker n has the keys that leave n when they are divided by 8: nobody else counts there.
+  // Worker n increments the keys whose number modulo 8 is n, so each key has only one writer.
   const workers = Promise.all(Array.from({ length: 8 }, (_, worker) => work(worker)))
   return {
     end: async () => {
@@ -127,7 +127,7 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
     'ioredis:': load((key) => ioredis.incr(key)),
     'node-redis:': load((key) => nodeRedis.incr(`node-redis:${key}`).then(Number)),
   }
-  // c0 keeps some slots: node-redis gives up a server without any, and the requests that it has sent there.
+  // c0 keeps some slots, because node-redis drops a server without slots, with the requests in flight to it.
   await catenary('slots', 'move', '100-9000', '--to', 'c2', '--wait')
   await catenary('slots', 'move', '4000-4999,5000', '--to', 'c0', '--wait')
   python.child.stdin?.end()
@@ -151,7 +151,7 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
     const counts = [...(await end())].map(([key, count]) => [prefix === 'count:' ? key : prefix + key, count])
     expect(await countsOf(client, prefix)).toEqual(new Map(counts as [string, number][]))
   }
-  // The moves have brought the stores to the disk, and the balance needs their sizes.
+  // The moves have flushed the stores to the disk, and balancing needs their sizes.
   const tree = coordinator({ servers: testing.cluster.coordinatorAddresses })
   const told = async () =>
     registrationFromJson(Buffer.from((await tree.getData(serverPath('n1'))).data).toString())

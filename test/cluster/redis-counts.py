@@ -1,4 +1,4 @@
-"""redis-py counts in many keys until its input ends. Every increment must count once. Argument: a port."""
+"""redis-py increments many keys until its input ends. Every increment must count once. Argument: a port."""
 
 import itertools
 import select

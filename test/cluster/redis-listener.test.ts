@@ -102,7 +102,7 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
           last.set(key, i)
         })
         const atLeast = last.get(key) ?? 0
-        // An unanswered write may show, an answered one must.
+        // An unanswered write may be visible. An answered write must be visible.
         await attempt(async () => {
           const seen = Number(await ioredis.get(key))
           if (seen < atLeast) stale.push(`${key}: ${seen} after ${atLeast}`)
@@ -121,7 +121,7 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
   })
 })
 
-/** Half of these keys have their head elsewhere. */
+/** Runs scripts on several keys. For half of the keys, the head is on another server. */
 async function runScripts(wire: RedisWire): Promise<void> {
   const unknown = 'f'.repeat(40)
   const hash = (
@@ -140,7 +140,7 @@ test(
     const shape = { servers: 3, chains: 2, replication: 1, coordinators: 1, durability: 'memory' } as const
     const proxied = await startTestCluster({ ...shape, redis: 'proxy' })
     try {
-      // Others may have both chains before this one is up.
+      // Both chains may be running on other servers before n1 has started.
       const wire = await vi.waitFor(() => RedisWire.open(proxied.cluster.redisPort('n1')), PATIENCE)
       await vi.waitFor(async () => expect(await wire.ask('SET', 'up', '1')).toBe('+OK\r\n'), PATIENCE)
       // The chain of `up` may serve before the other one does.
@@ -159,7 +159,8 @@ test(
       }
       expect((await wire.ask('KEYS', '*')).startsWith('*21\r\n')).toBe(true)
       await runScripts(wire)
-      // One of them leads no chain, and Valkey GLIDE goes to none but masters.
+      // One server is the head of no chain. It must still report itself as a master, because Valkey GLIDE
+      // uses only masters.
       for (const { name } of proxied.cluster.servers) {
         const other = await RedisWire.open(proxied.cluster.redisPort(name))
         expect(await other.ask('INFO', 'replication')).toContain('role:master')

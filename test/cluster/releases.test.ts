@@ -21,7 +21,9 @@ interface Contents {
 
 const FOLDER = join(import.meta.dirname, '..', 'releases')
 const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
-/** The second one is a build that calls itself 0.2.0, and still makes session ids as 0.1.0 does. */
+/**
+ * Releases whose data is refused. The second is a build with the version 0.2.0 but the session ids of 0.1.0.
+ */
 const REFUSED = ['0.1.0', '0.2.0-e50e010d']
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
 const WAY_OUT = /would misread it\. Nothing was changed\..*catenary backup.*catenary restore/s
@@ -35,7 +37,10 @@ function unpack(release: string): { directory: string; contents: Contents } {
   return { directory, contents: JSON.parse(readFileSync(join(directory, 'contents.json'), 'utf8')) }
 }
 
-/** Runs a test with this version's processes on the directories of a release. None is started yet. */
+/**
+ * Runs a test with this version's processes on the directories of a release. The processes are not started
+ * yet.
+ */
 async function withDirectories(
   release: string,
   run: (cluster: LocalCluster, contents: Contents) => Promise<void>,

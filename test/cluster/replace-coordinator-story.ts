@@ -3,7 +3,7 @@ import { type CoordinatorClient, coordinator } from '../../client/coordinator/cl
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { CoordinatorProcesses } from './coordinator-processes.ts'
 
-/** Again and again, as long as the connection is what is missing. */
+/** Retries `work` for as long as it fails with a connection error. */
 async function persistently(work: () => Promise<unknown>): Promise<void> {
   for (;;) {
     try {
@@ -16,7 +16,7 @@ async function persistently(work: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** Writes one after the other, and the longest time that one of them took to succeed, repeats included. */
+/** Sends writes one after another, and records the longest time that one took, including retries. */
 class Writes {
   longestMs = 0
   count = 0
@@ -54,7 +54,7 @@ export async function replaceVoters(entry: string): Promise<{ longestMs: number;
     for (const n of [1, 2, 3]) processes.start(n, { founders: [1, 2, 3] })
     const writes = new Writes(client)
     await expect.poll(() => writes.count).toBeGreaterThan(20)
-    writes.longestMs = 0 // the founding is over
+    writes.longestMs = 0 // ignore the wait while the ensemble started
     const through = ['--coordinator', [1, 2, 4, 5].map((n) => processes.client(n)).join(',')]
     processes.start(4, { join: [1, 2, 3] })
     const first = await processes.command(
@@ -79,7 +79,7 @@ export async function replaceVoters(entry: string): Promise<{ longestMs: number;
     const stayed = [1, 2, 4, 5].filter((number) => number !== leader)
     expect(members.map(({ number }) => number)).toEqual(stayed)
     expect(members.map(({ role }) => role)).toEqual(['participant', 'participant', 'participant'])
-    // With the old ones gone, the new ones alone make a majority, and hold everything.
+    // Kill the remaining old member. The new members alone are a majority, and must have all data.
     await processes.kill(stayed[0] ?? 0)
     let data = ''
     await persistently(async () => {

@@ -1,4 +1,4 @@
-/** The way that docs/OPERATIONS.md describes: each process in turn, under load, with nothing lost. */
+/** Restarts one process after another under load, as docs/OPERATIONS.md describes. No write may be lost. */
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
@@ -14,7 +14,7 @@ const page = async (cluster: LocalCluster, name: string, path: string) => {
 const untilReady = (cluster: LocalCluster, name: string) =>
   until(`${name} is ready`, async () => (await page(cluster, name, '/readyz'))?.status === 200)
 
-/** The value of a metric without labels, or with these. */
+/** Returns the value of a metric. `metric` is its name, with the labels if it has any. */
 const numberIn = (text: string | undefined, metric: string): number =>
   Number(
     text
@@ -60,7 +60,7 @@ test(
       expect(await backup).toMatchObject({ status: 0 })
       expect(await catenary(['backup', 'verify', file])).toMatchObject({ status: 0 })
 
-      // Not over what is there.
+      // A restore into a cluster that has data must be refused.
       const restore = catenary(['restore', file, '--servers', cluster.clientServers.join(',')])
       const session = test.coordinator()
       for (const { name } of cluster.servers) {
@@ -101,7 +101,7 @@ test(
           (line) =>
             JSON.parse(line) as { left: string[]; why: string; writesStoodStillMs: number; msg: string },
         )
-      // Three, less the one that was a spare when its turn came.
+      // Three servers leave a chain, or two if one was a spare when it was restarted.
       const leaving = told.filter(({ left }) => left.length > 0)
       expect(leaving.length).toBeGreaterThanOrEqual(2)
       for (const { why, msg } of leaving) expect(why, msg).toMatch(/dropped from c0/)

@@ -1,4 +1,7 @@
-/** Rolls a cluster under load to a build with new fields. The clients stay with this build throughout. */
+/**
+ * Upgrades a cluster under load, server by server, to a build with new fields. The clients keep the old
+ * build.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -53,8 +56,8 @@ test(
 
       for (const { name } of cluster.coordinators) await upgrade(name)
 
-      // A restarted server joins at the tail. So the third restart makes an upgraded server the head, and it
-      // must not stamp the entries for the old one behind it.
+      // A restarted server joins at the tail, so the third restart makes an upgraded server the head. That
+      // head must not set `stamp` in its entries while an old server is still in the chain.
       for (const name of ['n1', 'n2']) await upgrade(name)
       await cluster.process('n3').stop()
       cluster.process('n3').start()

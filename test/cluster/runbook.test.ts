@@ -1,4 +1,4 @@
-/** What docs/OPERATIONS.md tells operators to type, typed as it stands there. */
+/** Runs the commands of docs/OPERATIONS.md exactly as they are written there. */
 import { expect, test } from 'vitest'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'

@@ -10,7 +10,7 @@ import { builtEntry, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 const root = mkdtempSync(join(tmpdir(), 'catenary-torture-test-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
-/** What a torture leaves in a directory of its own for temporary files. */
+/** Lists the files that a torture run has left in its temporary directory. */
 const leftIn = (temporary: string) => readdirSync(temporary)
 
 /** Command lines of all processes that name this directory. */
@@ -21,7 +21,7 @@ function processesOf(directory: string): string[] {
       const line = readFileSync(`/proc/${pid}/cmdline`, 'utf8')
       return line.includes(directory) ? [line.replaceAll('\0', ' ')] : []
     } catch {
-      return [] // it has ended meanwhile
+      return [] // the process has exited meanwhile
     }
   })
 }

@@ -20,7 +20,7 @@ test(
       const env = {
         CATENARY_SECRET_FILE: cluster.secretFile ?? '',
         CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(','),
-        // Operators have it in their environment, for other commands.
+        // Operators usually have this variable set, because other commands need it.
         CATENARY_SERVERS: cluster.clientServers.join(','),
       }
       const run = async (...words: string[]) => {

@@ -13,7 +13,7 @@ let testing: TestCluster
 let failed = true
 
 beforeAll(async () => {
-  process.umask(0) // an account that lets everybody read what it writes
+  process.umask(0) // with this umask, new files are readable by everybody by default
   testing = await startTestCluster({
     coordinators: 1,
     servers: 1,
@@ -37,7 +37,7 @@ function redis(credentials: object = {}): Redis {
   const { cluster } = testing
   const options = { ...credentials, retryStrategy: () => null, lazyConnect: true }
   const client = new Redis(cluster.redisPort('n1'), '127.0.0.1', options)
-  client.on('error', () => {}) // calls say it, too
+  client.on('error', () => {}) // the calls fail with the same error
   return client
 }
 

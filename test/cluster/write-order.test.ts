@@ -11,12 +11,14 @@ import { Operator } from '../support/runbook.ts'
 const TAG = '{b}'
 const OPEN_MAX = 500
 
-/** Sets a key to a number. It resolves with the number before; null: the write may not have happened. */
+/**
+ * Sets a key to a number. Resolves with the previous number, or with null if the write may not have happened.
+ */
 type Swap = (value: number) => Promise<number | null>
 
 /** Writes 1, 2, 3, ... to one key, and does not wait for the answers. */
 class Writer {
-  /** Writes that have replaced the value of a later call. */
+  /** Number of writes that overwrote the value of a later call. */
   overtaken = 0
   answered = 0
   #stopped = false

@@ -1,4 +1,4 @@
-/** Stores that exist in this process only: what a runner does with them can be looked at step by step. */
+/** Fake stores in this process. They let a test inspect each step of the benchmark runner. */
 
 import type { TargetSpec } from '../../compare/load/target.ts'
 import type { LoadResult, LoadTask } from '../../compare/load/task.ts'
@@ -10,7 +10,7 @@ import type { PlannedPoint, Visit } from '../../compare/visit.ts'
 import { mix } from '../../compare/workloads.ts'
 import { fixtureResults } from './fixture.ts'
 
-/** Made once: it is large. */
+/** Created only once, because it is large. */
 const FIXTURE = fixtureResults()
 
 export interface FakeWorld {
@@ -19,7 +19,7 @@ export interface FakeWorld {
   readonly tools: RunnerTools
   readonly progress: RunnerProgress
   readonly alive: Set<number>
-  /** Called in each measurement, in its middle. */
+  /** Called in the middle of each measurement. */
   onMeasure: (task: LoadTask) => void | Promise<void>
 }
 

@@ -27,13 +27,13 @@ export async function withFolder<T>(use: (directory: string) => Promise<T>): Pro
   }
 }
 
-/** @throws what is to be done where the system is not installed: such a test fails, it is not skipped. */
+/** @throws with installation instructions if the system is missing. Such a test fails and is not skipped. */
 export async function mustBeThere(system: System): Promise<void> {
   const advice = await system.missing()
   if (advice !== null) throw new Error(advice)
 }
 
-/** Reads what a store holds through a client that is not the load generator's. */
+/** Reads a store's data through a client other than the load generator's. */
 export interface Reader {
   get(key: string): Promise<Uint8Array | null>
   close(): Promise<unknown>
@@ -87,7 +87,7 @@ export async function openReader(spec: TargetSpec): Promise<Reader> {
   }
 }
 
-/** Submits all in one iteration; what `done` said of each. */
+/** Submits all operations in one iteration. Returns each one's error, or null for a success. */
 export function submitAll(target: Target, operations: readonly WireOperation[]): Promise<(string | null)[]> {
   const answers = operations.map(
     (operation) => new Promise<string | null>((resolve) => target.submit(operation, resolve)),
@@ -100,7 +100,7 @@ export async function submitOne(target: Target, operation: WireOperation): Promi
   return answer ?? null
 }
 
-/** A zombie is none: its parent has only not asked yet. */
+/** Whether a process is running. A zombie counts as dead. */
 export function isAlive(pid: number): boolean {
   if (!existsSync(`/proc/${pid}/stat`)) return false
   try {

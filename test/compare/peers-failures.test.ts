@@ -22,7 +22,7 @@ const options = (directory: string, durability: SystemOptions['durability'] = 'd
   replicas: 3,
 })
 
-/** Puts a program of this name before the real one. */
+/** Installs a fake program that is found in PATH before the real one. */
 async function fake(directory: string, name: string, script: string): Promise<void> {
   const folder = join(directory, 'programs')
   await mkdir(folder, { recursive: true })
@@ -59,7 +59,7 @@ test.each([
             Array.from({ length: 200 }, (_, i) => write(i)),
           )
           await running.kill(victim.name)
-          // Each is answered, one way or the other: what its member had is an error, with its name.
+          // Every write gets an answer. A write that was in flight at the killed member may get an error.
           for (const answer of await inFlight)
             if (answer !== null) expect(answer).toMatch(/127\.0\.0\.1:\d+|error|unavailable|503/)
           await expect.poll(() => submitOne(target, write(1)), { interval: 50 }).toBe(null)

@@ -10,7 +10,7 @@ import { pathOf, ZooKeeperDriver } from '../../compare/load/peers/zookeeper-driv
 import type { WireOperation } from '../../compare/load/target.ts'
 import { bytes, submitAll, submitOne } from './peer-kit.ts'
 
-/** A driver without a socket: what it answered, and what it wrote. */
+/** Runs a driver without a socket, and records its answers and the bytes that it writes. */
 function world(driverOf: (wire: Wire) => Driver) {
   const out = new ByteQueue()
   const answers: string[] = []
@@ -34,7 +34,7 @@ function world(driverOf: (wire: Wire) => Driver) {
     answers,
     submit: (operation: WireOperation) => driver.request(operations.push(operation) - 1, operation),
     written: () => Buffer.from(out.take()),
-    /** One byte at a time: nothing may count on where chunks end. */
+    /** Feeds one byte at a time, because the driver must not depend on chunk boundaries. */
     feed(bytes: Buffer) {
       for (const byte of bytes) {
         rest = Buffer.concat([rest, Buffer.of(byte)])
@@ -242,7 +242,7 @@ describe('a connection', () => {
       await expect.poll(() => submitOne(target, update('a', '2'))).toBe(null)
       heard.length = 0
       await submitAll(target, [update('a', '3'), update('b', '3'), update('c', '3')])
-      expect(heard).toHaveLength(1) // what is submitted in one iteration leaves in one piece
+      expect(heard).toHaveLength(1) // operations submitted in one iteration are sent in one write
     } finally {
       await target.close()
       server.close()

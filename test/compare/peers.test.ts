@@ -24,13 +24,13 @@ function durabilityOf(system: System) {
   return durability
 }
 
-/** Reads of JetStream may be behind; all others must show at once what was acknowledged. */
+/** JetStream's reads may be stale. Every other store must return an acknowledged write at once. */
 async function expectValue(system: System, reader: Reader, key: string, value: Uint8Array) {
   if (system.id === 'jetstream') await expect.poll(() => reader.get(key)).toEqual(value)
   else expect(await reader.get(key)).toEqual(value)
 }
 
-/** The first way to read what was acknowledged, if there is one. */
+/** Returns the first linearizable read variant, or the first variant if none is linearizable. */
 function strongest({ variants }: RunningSystem) {
   const variant = variants.find(({ level }) => level === 'linearizable') ?? variants[0]
   if (variant === undefined) throw new Error('no variant')
@@ -89,7 +89,7 @@ async function storesValues(system: System, target: Target, reader: Reader) {
   await expectValue(system, reader, 'a', bytes('two'))
   expect(await submitOne(target, { type: 'insert', key: 'a', value: bytes('again') })).toBe(null)
   await expectValue(system, reader, 'a', bytes('again'))
-  // Beyond every window and frame size that anybody begins with.
+  // The value is larger than the initial window size and frame size of every protocol.
   expect(await submitOne(target, { type: 'update', key: 'a', value: large })).toBe(null)
   await expectValue(system, reader, 'a', large)
 }
@@ -101,7 +101,7 @@ async function takesStrangeKeys(system: System, target: Target, reader: Reader) 
   for (const key of keys) await expectValue(system, reader, key, bytes(`of ${key}`))
 }
 
-/** More in flight than any pool has connections. */
+/** Submits more concurrent operations than any connection pool has connections. */
 async function takesMany(target: Target) {
   const keys = Array.from({ length: 300 }, (_, i) => `key${String(i).padStart(4, '0')}`)
   const inserts = keys.map((key): WireOperation => ({ type: 'insert', key, value: bytes(key) }))

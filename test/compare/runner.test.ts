@@ -74,7 +74,7 @@ describe('a run', () => {
     expect(options.store.results.points.map(({ variant, level }) => [variant, level])).toEqual([
       ['one', 'linearizable'],
       ['two', 'stale'],
-      ['one', 'linearizable'], // writes are the same whoever reads
+      ['one', 'linearizable'], // writes do not depend on the read variant
       ['one', 'linearizable'],
       ['one', 'linearizable'],
     ])

@@ -12,7 +12,10 @@ import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
 import { StoreModel } from '../runtime/storage/store-model.ts'
 
-/** A store under test. `disturb` is what must change nothing: a batch in the background, a restart. */
+/**
+ * A store under test. `disturb` does something that must change no data, such as a background flush or a
+ * restart.
+ */
 interface Subject {
   readonly store: CleanStore
   disturb(how: Disturbance): Promise<void>
@@ -50,7 +53,7 @@ function lmdb(wrap: (store: DurableStore) => DurableStore = (store) => store): S
     },
     async disturb(how) {
       if (how === 'begin-batch')
-        void store.flush() // not awaited: what follows meets a batch that is being written
+        void store.flush() // not awaited, so the next operations overlap with the flush
       else if (how === 'flush') await store.flush()
       else {
         await store.close()
@@ -184,7 +187,7 @@ describe.each([
       expect(names(all(store))).toEqual(sorted)
       for (const name of unique) expect(text(store.get(key(name))?.value)).toBe(name.slice(-5))
       expect(names(store.expired(asMillis(7), 1e9))).toEqual(sorted)
-      // Page by page, from each key to the next.
+      // Scan page by page, starting after each key.
       for (const [i, name] of sorted.entries()) {
         const page = store.scan({ prefix: key(''), after: key(name), limit: 1 })
         expect(names(page)).toEqual(sorted.slice(i + 1, i + 2))
@@ -281,8 +284,8 @@ describe.each([
     ]
     const expected = new StoreModel()
     for (const applied of entries) expected.apply(applied)
-    // Each item is read from the source at another time, in key order, so the snapshot is no state of the
-    // chain.
+    // Each item is read from the source at a different time, in key order. So the snapshot is fuzzy: the
+    // chain never had this state.
     for (let skew = 0; skew <= 6; skew++) {
       const subject = begin()
       subject.store.setMeta({ receivingSnapshot: true, applied: { epoch: asEpoch(1), seq: asSeq(1) } })
@@ -366,7 +369,8 @@ describe.each([
     const [before] = subject.store.sessionsAfter(asSessionId(0), 1) // a copy, as in a snapshot page
     subject.store.apply({ ...entry(4), origin: origin(1, 3, 3) })
     expect(before?.origins.length).toBe(2)
-    subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) }) // the store knows this one already
+    // The store has already applied this request.
+    subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) })
     await everywhere(subject, (store) => {
       const origins = [{ seq: 4, origin: origin(1, 3, 3) }]
       const expected = { session, owner: 'ann/1', lastSeq: 4, origins }

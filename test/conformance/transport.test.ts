@@ -15,7 +15,7 @@ import {
 const KIBIBYTE = 1024
 const MEBIBYTE = 1024 * KIBIBYTE
 
-/** What every transport promises, whatever carries it. */
+/** Tests the guarantees that every transport must give. */
 function conforms(name: string, create: () => Promise<Fabric>): void {
   describe(`the ${name} transport`, () => {
     let fabric: Fabric
@@ -144,13 +144,13 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
         for (let round = 0; round < 2000 && receiver.payloads.length < 300; round++) {
           for (let n = 0; n < 20; n++) sender.send('n2', numbered(next++))
           await turn()
-          if (receiver.payloads.length === 0) await pause(2) // its dial may be waiting
+          if (receiver.payloads.length === 0) await pause(2) // the sender may still be waiting to connect
         }
         expect(receiver.payloads.length).toBeGreaterThanOrEqual(300)
         const downs = ear.downs.length
         for (let n = 0; n < 1000; n++) sender.send('n2', numbered(next++))
         await peer.close()
-        // A loss is noticed at the latest when something is sent into it.
+        // The transport notices a lost link at the latest when it sends on that link.
         for (let n = 0; n < 500 && ear.downs.length === downs; n++) {
           sender.send('n2', numbered(next++))
           await pause(10)
@@ -226,7 +226,7 @@ async function openPair(
   return [ears, [n1, n2]]
 }
 
-/** Sends until something arrives: after a break the first payloads may still be lost. */
+/** Sends until a payload arrives, because the first payloads after a broken link may be lost. */
 async function sendUntilHeard(transport: Transport, to: string, ear: Ear, number = 0): Promise<void> {
   const before = ear.payloads.length
   for (let n = 0; n < 500 && ear.payloads.length === before; n++) {

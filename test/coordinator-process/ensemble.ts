@@ -12,7 +12,7 @@ import { Disconnected, RawClient, type SessionOfClient } from './raw-client.ts'
 const HOST = '127.0.0.1'
 const PATIENCE_MS = 10_000
 
-/** Polls until `check` gives something; a test that waits in vain fails with `what`. */
+/** Polls until `check` returns a result. After a timeout, the test fails with the message `what`. */
 export async function eventually<Value>(
   what: string,
   check: () => Promise<Value | null | undefined | false> | Value | null | undefined | false,
@@ -111,7 +111,7 @@ export class Ensemble {
     }
   }
 
-  /** Stops a member, without telling the others first. */
+  /** Stops a member abruptly, without notifying the other members. */
   async down(number: number): Promise<void> {
     const running = this.#running.get(number)
     this.#running.delete(number)
@@ -129,7 +129,7 @@ export class Ensemble {
     return this.at(number).clientAddress
   }
 
-  /** The member that leads, once it and a majority serve. */
+  /** Returns the leader's number, once the leader and a majority are serving. */
   leader(): Promise<number> {
     return eventually('a leader', async () => {
       const leader = [...this.#running].find(([, { coordinator }]) => coordinator.status().role === 'leader')

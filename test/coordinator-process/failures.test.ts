@@ -19,7 +19,7 @@ async function start(options: Partial<CoordinatorOptions> = {}): Promise<Ensembl
   return ensemble
 }
 
-/** Takes the session to another member, and gives its text back once that serves. */
+/** Resumes the client's session at another member, as soon as that member serves. */
 async function resume(client: RawClient, number: number): Promise<RawClient> {
   await client.closed
   const { session, lastZxid } = client
@@ -92,7 +92,7 @@ test('a connection without unanswered writes outlives a change of leader', async
   const number = await ensemble.follower()
   const client = await ensemble.connect(number)
   await client.create('/before')
-  await ensemble.at(leader).stop() // hands over
+  await ensemble.at(leader).stop() // hands over the leadership
   await eventually('another leader', () => ensemble.at(number).status().leader !== `coordinator-${leader}`)
   expect((await client.create('/after')).err).toBe(0)
 })
@@ -128,7 +128,7 @@ test('a member that was away for long gets a snapshot, and then everything else'
   expect(ensemble.at(away).status().snapshotIndex).toBeGreaterThan(800)
   const there = await ensemble.connect(away, { session: client.session, lastZxid: client.lastZxid })
   expect((await there.children('/data'))?.length).toBe(1_000)
-  // What it got is on its disk: it starts from there.
+  // The member has stored what it received, and restarts from it.
   await ensemble.down(away)
   await ensemble.up(away)
   await eventually('it has caught up again', () => ensemble.at(away).status().znodes >= 1_000)

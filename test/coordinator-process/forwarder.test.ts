@@ -79,7 +79,7 @@ test('what opens a session is repeated where it may have got lost, and counts on
   subject.onApplied(opening)
   subject.forward(command(7, 1))
   take()
-  subject.onApplied(opening) // the copy; the write is under way still
+  subject.onApplied(opening) // a duplicate of the opening; the write is still in flight
   expect(subject.outstanding).toBe(1)
   subject.onLinkLost(asMemberId('coordinator-3'))
   expect(take()).toEqual(['close 7'])

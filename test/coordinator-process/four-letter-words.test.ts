@@ -27,7 +27,8 @@ async function ask(word: string | Uint8Array): Promise<string> {
     socket.on('error', () => {})
     socket.on('close', () => resolve(Buffer.concat(said).toString('latin1')))
   })
-  // The member notices the end of this connection a moment later, and the next answer counts connections.
+  // Wait until the member notices that this connection has closed, because the next answer counts
+  // connections.
   await eventually('only the client is left', () => ensemble.at(1).status().connections <= 1)
   return answer
 }
@@ -36,7 +37,7 @@ const session = () => `0x${BigInt.asUintN(64, client.session.id).toString(16)}`
 const ADDRESS = String.raw`/(?:\d{1,3}\.){3}\d{1,3}:\d+`
 
 describe('as clients parse them', () => {
-  // The expressions of go-zk's flw.go.
+  // The regular expressions come from go-zk's flw.go.
   test('srvr', async () => {
     const version = String.raw`^Zookeeper version: ([A-Za-z0-9.\-]+), built on (\d\d/\d\d/\d\d\d\d \d\d:\d\d [A-Za-z0-9:+\-]+)`
     const latency = String.raw`^Latency min/avg/max: (\d+)/([0-9.]+)/(\d+)`
@@ -44,7 +45,8 @@ describe('as clients parse them', () => {
     const state = String.raw`^Zxid: (0x[A-Za-z0-9]+).*\n^Mode: (\w+).*\n^Node count: (\d+)`
     const told = await ask('srvr')
     const parsed = new RegExp(`${version}.*\n${latency}.*\n${net}.*\n${state}`, 'm').exec(told)
-    expect(parsed?.slice(8, 10)).toEqual(['2', '0']) // connections, with this one; outstanding
+    // Connections (including this one), and outstanding requests.
+    expect(parsed?.slice(8, 10)).toEqual(['2', '0'])
     expect(parsed?.slice(11)).toEqual(['standalone', '6'])
     expect(told.endsWith('\nNode count: 6\n')).toBe(true)
   })
@@ -57,7 +59,8 @@ describe('as clients parse them', () => {
     expect(parsed?.slice(1, 6)).toEqual(['0', '6', '6', session(), 'ADDW'])
     expect(parsed?.[7]).toBe('5000')
     expect(Math.abs(Date.now() - Number(parsed?.[6]))).toBeLessThan(60_000)
-    expect(told).toMatch(new RegExp(`^ ${ADDRESS}\\[[01]\\]\\(queued=0,recved=1,sent=0\\)$`, 'm')) // itself
+    // The connection that asked.
+    expect(told).toMatch(new RegExp(`^ ${ADDRESS}\\[[01]\\]\\(queued=0,recved=1,sent=0\\)$`, 'm'))
     expect(told.endsWith(')\n\n')).toBe(true)
   })
 

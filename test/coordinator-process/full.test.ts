@@ -1,4 +1,7 @@
-/** What strangers can make all members keep, and that the cluster goes on where they have done so. */
+/**
+ * Tests the limits on what unauthenticated clients can store, and that the cluster still works when they are
+ * reached.
+ */
 import { afterEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import type { CoordinatorOptions } from '../../coordinator/process/options.ts'
@@ -45,7 +48,7 @@ test('a full tree grows for the cluster alone, until something is deleted', asyn
   await member.create('/of-the-cluster', 'x')
   await stranger.ensurePath('/catenary').catch(() => {})
   await member.ensurePath('/catenary')
-  // Without a secret nobody can tell a data server from others.
+  // Without a secret, the coordinator cannot distinguish a data server from any other client.
   await stranger.create('/catenary/server', 'x')
 
   await stranger.delete('/large')

@@ -5,7 +5,7 @@ import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, type RawClient } from './raw-client.ts'
 
-/** Nobody pings. */
+/** A long session timeout, because these clients send no pings. */
 const LONG = { timeoutMs: 40_000 }
 
 let ensemble: Ensemble
@@ -23,7 +23,7 @@ beforeAll(async () => {
 })
 afterAll(() => ensemble.stop())
 
-/** Sends bytes and waits until the other side hangs up. Returns what it said. */
+/** Sends bytes and waits until the server closes the connection. Returns the server's answer. */
 function ask({ host, port }: Address, bytes: Uint8Array | string): Promise<string> {
   return new Promise((resolve) => {
     const said: Buffer[] = []
@@ -63,7 +63,8 @@ test('noise at the peer port ends that connection and harms nobody', async () =>
 })
 
 test('a client that never reads is closed; others do not wait for it', async () => {
-  // One of its own: whoever else reads a long answer on a busy machine would be taken for deaf, too.
+  // Use a separate ensemble. On a busy machine, its short timeout would also disconnect the clients of other
+  // tests while they read long answers.
   const impatient = await Ensemble.start(1, { slowClientMs: 3_000 })
   const [client, deaf] = [await impatient.connect(1, LONG), await impatient.connect(1, LONG)]
   await client.create('/big', 'x'.repeat(500_000))
@@ -105,7 +106,7 @@ test('a short request for a very long answer gets the part that is reasonable', 
   const results = response?.results ?? []
   const data = results.filter(({ type }) => type === 'getData')
   expect(results.length).toBe(20_000)
-  expect(data.length).toBe(34) // the first above 16 MiB is the last
+  expect(data.length).toBe(34) // the answer that exceeds 16 MiB is the last one
   expect(results.at(-1)).toEqual({ type: 'error', err: ZK_ERRORS.ThrottledOp })
 })
 

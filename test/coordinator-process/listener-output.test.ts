@@ -75,5 +75,6 @@ test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', (
   }
   for (let xid = 1; xid <= 100; xid += 1) listener.reply(7, xid, 1, 0, { type: 'getData', data, stat })
   expect(destroyed).toBe(true)
-  expect(listener.traffic.sent).toBe(33) // the answer to the ConnectRequest, and what goes just beyond 32 MiB
+  // The answer to the ConnectRequest, and replies up to just over 32 MiB.
+  expect(listener.traffic.sent).toBe(33)
 })

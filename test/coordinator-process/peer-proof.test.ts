@@ -1,5 +1,5 @@
 /**
- * Coordinators with a secret find a leader over proved links, and connections without a proof never reach
+ * Coordinators with a secret elect a leader over authenticated links. Unauthenticated connections never reach
  * Raft.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'

@@ -33,7 +33,7 @@ test('thousands of writes without waiting take effect in the order of the calls,
   await ensemble.down(home)
   for (let n = COUNT; n < 2 * COUNT; n += 1) write(n)
   await Promise.all(calls)
-  // What was asked for while nobody could be reached has failed, perhaps all of it.
+  // Requests that were made while no member was reachable may all have failed.
   let next = 2 * COUNT
   await eventually('the session goes on elsewhere', async () => {
     write(next)

@@ -1,4 +1,7 @@
-/** Strangers at a server's own address: what they can take from its session. */
+/**
+ * Tests that unauthenticated clients at a server's own address cannot use up the connection slots that the
+ * server needs.
+ */
 import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
@@ -10,7 +13,7 @@ import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, RawClient } from './raw-client.ts'
 
 const PLACES = 5
-/** Nobody pings. */
+/** A long session timeout, because these clients send no pings. */
 const LONG = { timeoutMs: 40_000 }
 const MEMBER = { scheme: 'digest', auth: 'catenary:secret' }
 
@@ -53,7 +56,7 @@ test('strangers who take all places of an address do not keep out who belongs to
   const before = member()
   await before.create('/before', null, { ephemeral: true })
   const strangers: RawClient[] = []
-  // Whoever belongs to the cluster has left his place to others.
+  // An authenticated member of the cluster uses no connection slot, so all slots are still free.
   while (strangers.length < PLACES) strangers.push(await ensemble.connect(1, LONG))
   await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
 

@@ -27,7 +27,7 @@ export interface Reply<N extends OpName = OpName> {
 
 interface Awaited {
   readonly xid: number
-  /** `null`: only the header is looked at. */
+  /** The expected type of the reply, or null to decode only its header. */
   readonly type: OpName | null
   readonly resolve: (reply: Reply) => void
   readonly reject: (error: Error) => void
@@ -38,7 +38,7 @@ export const utf8 = (text: string) => new TextEncoder().encode(text)
 export const textOf = (bytes: Uint8Array | null | undefined) =>
   new TextDecoder().decode(bytes ?? new Uint8Array())
 
-/** The connection ended before the answer came: whether the request took effect is unknown. */
+/** The connection closed before the answer arrived. The request may or may not have been applied. */
 export class Disconnected extends Error {}
 /** The server said that there is no such session. */
 export class Expired extends Error {}
@@ -69,7 +69,10 @@ export class RawClient {
     this.closed.catch(() => {})
   }
 
-  /** Rejects with `Disconnected` where the server hangs up, with `Expired` where it knows no such session. */
+  /**
+   * Rejects with `Disconnected` if the server closes the connection, or with `Expired` if the session is
+   * unknown.
+   */
   static connect(
     address: Address,
     options: {
@@ -139,7 +142,7 @@ export class RawClient {
     }) as Promise<Reply<N>>
   }
 
-  /** Sends a packet of any content; answered as every request. */
+  /** Sends a packet with any content, and returns the reply. */
   sendRaw(xid: number, code: number, payload: Uint8Array): Promise<Reply> {
     const packet = Buffer.alloc(12 + payload.length)
     packet.writeInt32BE(8 + payload.length, 0)
@@ -169,7 +172,7 @@ export class RawClient {
   getReply(path: string, watch = false): Promise<Reply<'getData'>> {
     return this.request<'getData'>({ type: 'getData', path, watch })
   }
-  /** The text of a node; `null` if there is none. */
+  /** Returns the text of a znode, or `null` if the znode does not exist. */
   async get(path: string): Promise<string | null> {
     const { err, response } = await this.getReply(path)
     return err === 0 ? textOf(response?.data) : null
@@ -195,7 +198,7 @@ export class RawClient {
     await this.closed
   }
 
-  /** Ends the connection alone. */
+  /** Closes the connection, but keeps the session. */
   async hangUp(): Promise<void> {
     this.#socket.destroy()
     await this.closed

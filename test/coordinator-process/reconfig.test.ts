@@ -12,7 +12,7 @@ afterEach(async () => {
   for (const each of open.splice(0).reverse()) await each.close()
 })
 
-/** Members 1 to 3, and others that are prepared. */
+/** Starts members 1 to 3, and prepares further members without starting them. */
 async function three(prepared: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
   const ensemble = await Ensemble.prepare(prepared, options)
   open.push({ close: () => ensemble.stop() })
@@ -43,7 +43,7 @@ function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observ
   })
 }
 
-/** A member that was removed, and one that takes in a snapshot, sends its clients to another one. */
+/** A member that was removed, or that is installing a snapshot, makes its clients move to another member. */
 const configAt = (client: CoordinatorClient) =>
   eventually('a member says who belongs to the ensemble', () =>
     toldConfig(client).catch((error: { code: string }) => {
@@ -58,7 +58,10 @@ async function toldConfig(client: CoordinatorClient) {
   return config?.rows.map(({ number, role }) => `${number} ${role}`)
 }
 
-/** A leader may resign while all begin, on a busy machine. */
+/**
+ * Waits for the first configuration. It retries, because on a busy machine a leader may resign during the
+ * start.
+ */
 const founded = (client: CoordinatorClient) =>
   eventually('the founding is written down', () => toldConfig(client).catch(() => null))
 
@@ -86,7 +89,7 @@ describe('reconfig', () => {
     expect(fired).toBe(1)
     expect(await configAt(client)).toEqual(['1 participant', '2 participant', '4 participant'])
     expect(ensemble.at(4).status().znodes).toBeGreaterThan(200)
-    // What it has been told outlives its process, and the list that it was started with.
+    // The new configuration survives a restart, and overrides the member list in the start options.
     await ensemble.down(4)
     await ensemble.down(3)
     await ensemble.up(4, { joins: true, members: ensemble.members.slice(3) })
@@ -110,7 +113,7 @@ describe('reconfig', () => {
     expect(await configAt(stranger)).toHaveLength(2)
   })
 
-  // Apache's parser refuses them, and Curator with it.
+  // Apache's parser refuses such rows, and so does Curator, which uses that parser.
   test('rows with one port for peers and elections, as former versions wrote them, are corrected', async () => {
     const ensemble = await three(3)
     const client = clientOf(ensemble)
@@ -146,7 +149,7 @@ describe('reconfig', () => {
     expect(await code(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')
     expect(await code(client.reconfig({ joining: 'server.4=nowhere' }))).toBe('BAD_ARGUMENTS')
     expect(await code(client.reconfig({ leaving: '1,2,3' }))).toBe('BAD_ARGUMENTS')
-    // Member 4 does not run: it is given up; meanwhile nobody else gets his way.
+    // Member 4 is not running, so its addition fails in the end. Until then, other changes are refused.
     const [first, second] = [client.reconfig({ joining: rowOf(ensemble, 4) }), clientOf(ensemble)]
     const ends = code(first)
     expect(await code(second.reconfig({ leaving: '3' }))).toBe('RECONFIG_IN_PROGRESS')
@@ -155,7 +158,7 @@ describe('reconfig', () => {
     const leader = await ensemble.leader()
     const [dead = 0, alive = 0] = [1, 2, 3].filter((n) => n !== leader)
     await ensemble.down(dead)
-    // Without the other one, the leader were alone of two.
+    // Removing the live follower would leave two members, of which only the leader runs. That is no majority.
     await eventually('it is refused', async () => {
       const end = await code(client.reconfig({ leaving: String(alive) }))
       if (end !== 'CONNECTION_LOSS') expect(end).toBe('NEW_CONFIG_NO_QUORUM')

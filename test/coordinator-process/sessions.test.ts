@@ -7,7 +7,7 @@ const EPHEMERAL = 1
 const TIMEOUT_MS = 1_000
 
 let ensemble: Ensemble
-/** Stays, and pings often enough. */
+/** A client that pings often enough to keep its session throughout the tests. */
 let witness: RawClient
 
 beforeAll(async () => {

@@ -2,9 +2,9 @@ import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Ensemble } from './ensemble.ts'
 
-// Replays the conversation in the protocol's specification (§14), recorded from ZooKeeper 3.8.0, with a
-// member of ours, and compares all bytes except session ids, passwords, times and zxids. `z2` is the second
-// zxid of the conversation.
+// Replays the conversation in the protocol's specification (§14) against one of our members. It was recorded
+// from ZooKeeper 3.8.0. All bytes are compared except session ids, passwords, times and zxids. `z2` is the
+// second zxid of the conversation.
 
 let ensemble: Ensemble
 beforeAll(async () => {
@@ -12,7 +12,7 @@ beforeAll(async () => {
 })
 afterAll(() => ensemble.stop())
 
-/** Reads so many bytes at a time, whatever the chunks. */
+/** Reads an exact number of bytes from a socket, regardless of chunk boundaries. */
 class Wire {
   readonly #socket: Socket
   #bytes = Buffer.alloc(0)

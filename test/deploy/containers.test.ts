@@ -21,7 +21,7 @@ if (missing.length > 0)
     ...missing,
   )
 
-/** Limits of processes that a container can set without the rights of the machine's administrator. */
+/** Process limits that a container can set without root on the host. */
 const SETTINGS = `
 [engine]
 runtime = "runc"
@@ -47,7 +47,7 @@ beforeAll(async () => {
   const pull = () => podman('pull', '--quiet', BASE)
   const make = () => run('test/deploy/base-image.sh', [BASE], options)
   await isThere().catch(pull).catch(make)
-  // Certificates of this machine: npm in the container may reach its registry only with them.
+  // Mount the host's certificates, because npm in the container may need them to reach its registry.
   const certificates = ['--volume', '/etc/ssl/certs:/etc/ssl/certs:ro']
   const trust = ['--env', 'NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt']
   const how = ['--network', 'host', ...certificates, ...trust]
@@ -68,7 +68,7 @@ test.skipIf(missing.length > 0)(
     expect(await podman('exec', 'catenary-test_n1_1', 'id', '--user')).toBe('1000\n')
     await catenary('put', 'greeting', 'hello')
     await podman('kill', 'catenary-test_n2_1')
-    // The spare takes the place of the server that is gone.
+    // The spare replaces the lost server.
     await vi.waitFor(() => chainIs(/epoch \d+: n[134] -> n[134] -> n[134]\n/), PATIENCE)
     expect(await catenary('get', 'greeting')).toBe('hello\n')
     await catenary('put', 'greeting', 'good day')

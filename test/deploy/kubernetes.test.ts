@@ -27,7 +27,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-/** @returns what the compiler says about a file with manifests; nothing if all is well. */
+/** @returns the compiler's errors for a file of manifests, or an empty string if there are none. */
 function problemsOf(text: string): string {
   const { parseAllDocuments } = createRequire(join(folder, 'package.json'))('yaml') as {
     parseAllDocuments(yaml: string): { toJS(): Manifest }[]

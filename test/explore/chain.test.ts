@@ -4,10 +4,9 @@ import type { ChainScope } from '../../sim/explore/chain/scope.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 
-/** Seconds on a machine of its own; this is a bound for a busy one. */
 const NOTHING: Partial<ChainScope> = { writes: 0, reads: 0, crashes: 0, joins: 0 }
 
-/** Every order, to the end. What is not named does not happen. */
+/** These scopes are explored in every order of events. An event that a scope does not name never happens. */
 test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   ['two writes and a read (CRAQ §2.3)', { writes: 2, reads: 1 }, 5_000],
   ['a write and a crash', { writes: 1, crashes: 1 }, 5_000],
@@ -31,7 +30,10 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   expect(search.states).toBeGreaterThan(states)
 })
 
-/** Requests and faults at every moment; in between, one order, in which some things may be held up. */
+/**
+ * In these scopes, requests and faults happen at every possible moment. Other events run in one fixed order,
+ * except that some may be delayed.
+ */
 test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   [
     'a write, a read, a crash and a join',

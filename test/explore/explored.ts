@@ -1,22 +1,24 @@
 import type { LocalMachine, Wrap } from '../../sim/explore/local-states.ts'
 import { brokenBy, type Model, Search, type SearchLimits } from '../../sim/explore/search.ts'
 
-/** Visits what the bounds allow. */
+/** Explores a model as far as the limits allow. */
 export function explored(model: Model, limits: Partial<SearchLimits> = {}): Search {
   const search = new Search(model, limits)
   while (!search.done) search.advance(10_000)
   return search
 }
 
-/** The shortest trace, for people; empty where nothing was broken. */
+/**
+ * Returns the shortest trace to the violation as readable text, or an empty string if there is no violation.
+ */
 export const traceOf = ({ violation }: Search): string =>
   violation === null
     ? ''
     : [...violation.steps.map((lines) => lines.join('\n')), violation.message].join('\n')
 
 /**
- * Distinguishes all histories of a process: its text is its history. This shows whether the exploration
- * merges states wrongly.
+ * Turns off the merging of equal states, by identifying each process by its whole history. A comparison with
+ * this shows whether the exploration merges states wrongly.
  */
 export const unmerged: Wrap = <Node extends object, Event, Effects, Summary>(
   machine: LocalMachine<Node, Event, Effects, Summary>,
@@ -33,7 +35,10 @@ export const unmerged: Wrap = <Node extends object, Event, Effects, Summary>(
   }
 }
 
-/** Walks two models side by side, and returns where they differ: what is possible, or what a step does. */
+/**
+ * Walks two models side by side. Returns the first difference in their possible actions, or in the result of
+ * an action.
+ */
 export function firstDifference(
   a: Model,
   b: Model,
@@ -63,7 +68,7 @@ export function firstDifference(
   return null
 }
 
-/** Everything that breaks in any state, to the end: what follows from a broken state is not looked at. */
+/** Explores all states and returns every violation. It does not continue from a state with a violation. */
 export function violationsOf(model: Model): {
   readonly messages: ReadonlySet<string>
   readonly states: number

@@ -10,7 +10,7 @@ test.each<[string, Partial<MoveScope>]>([
   ['a write is tried twice', ALONE],
   ['a read at the old chain races with a write at the new one', { ...ALONE, reads: 1, retries: 0 }],
   ['a member of either chain crashes', { writes: 0 }],
-  // This found that a head which had started again took a page that answered a question of its last
+  // This case found a bug: a restarted head accepted a page that answered a request of its previous
   // incarnation.
   ['a chain has a power cut, and a question is repeated', { ...ALONE, writes: 0, powerCuts: 1, hasty: 1 }],
 ])('OneOwner, ExactlyOnce: a slot moves, and %s', (_, scope) => {

@@ -5,7 +5,7 @@ import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 
 const NOTHING: Partial<RaftScope> = { entries: 0, crashes: 0, campaigns: 1 }
 
-/** Every order, to the end. What is not named does not happen. */
+/** These scopes are explored in every order of events. An event that a scope does not name never happens. */
 test.each<[what: string, scope: Partial<RaftScope>, states: number]>([
   ['two entries (Raft §5.3)', { entries: 2 }, 20_000],
   ['an entry and a crash', { entries: 1, crashes: 1 }, 20_000],

@@ -6,7 +6,7 @@ import type { ChainScope } from '../../sim/explore/chain/scope.ts'
 import type { Model } from '../../sim/explore/search.ts'
 import { explored, violationsOf } from './explored.ts'
 
-/** Changes a model so that every state is visited for itself. */
+/** Turns off a model's state reduction, so that every state is visited. */
 const inFull = (model: Model): Model => ({
   width: model.width,
   after: model.after,
@@ -18,7 +18,7 @@ const inFull = (model: Model): Model => ({
 })
 
 /**
- * A scope for each wrong store that is small enough to be explored completely, and still shows the damage.
+ * For each broken chain, a scope that is small enough to explore completely and still shows the violation.
  */
 const SMALLER: readonly [name: keyof typeof BROKEN_CHAINS, scope: Partial<ChainScope>][] = [
   ['no-lease-check', { members: 2, holds: 1 }],
@@ -40,7 +40,7 @@ test.each(SMALLER)('with %s, the covered states break nothing that the others do
   expect(reduced.states).toBeLessThanOrEqual(full.states)
 })
 
-/** Too large to be visited to the end: here the first thing that breaks is compared. */
+/** These cases are too large to explore completely, so only the first violation is compared. */
 const FIRST = ['tail-without-lease', 'handoff-to-commit', 'served-without-handoff'] as const
 test.each(FIRST)('with %s, the verdict is the same', (name) => {
   const model = () => new ChainModel(BROKEN_CHAINS[name], BROKEN_RULES[name])
@@ -51,7 +51,7 @@ test.each(FIRST)('with %s, the verdict is the same', (name) => {
   expect(reduced.violation?.message).toBe(full.violation?.message)
 })
 
-/** What is right stays right, and covered states are really left out. */
+/** For a correct chain, the reduction must give the same verdict, and must really skip states. */
 test.each<[what: string, scope: Partial<ChainScope>]>([
   ['reads and a join, in order', { members: 2, writes: 0, reads: 2, crashes: 0, joins: 1, holds: 0 }],
   ['a join, one thing held up', { members: 2, writes: 1, reads: 0, crashes: 0, joins: 1, holds: 1 }],

@@ -5,7 +5,7 @@ import { ChainModel } from '../../sim/explore/chain/model.ts'
 import { RaftModel } from '../../sim/explore/raft/model.ts'
 import { explored, traceOf } from './explored.ts'
 
-/** Seconds on a machine of its own; this is a bound for a busy one. */
+/** The broken chains, each with the violation that the exploration must find. */
 
 const CHAIN: readonly [name: keyof typeof BROKEN_CHAINS, message: RegExp][] = [
   ['no-lease-check', /not linearizable/],
@@ -25,7 +25,7 @@ test.each(CHAIN)('a chain with %s is found out', (name, message) => {
 
   expect(search.violation?.message).toMatch(message)
   expect(search.violation?.steps.length).toBeGreaterThan(2)
-  expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // who heard what, and what they said then
+  expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // the trace shows received and sent messages
 })
 
 const RAFT: readonly [name: keyof typeof BROKEN_RAFTS, message: RegExp][] = [
@@ -41,5 +41,5 @@ test.each(RAFT)('an ensemble with %s is found out', (name, message) => {
 
   expect(search.violation?.message).toMatch(message)
   expect(search.violation?.steps.length).toBeGreaterThan(2)
-  expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // who heard what, and what they said then
+  expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // the trace shows received and sent messages
 })

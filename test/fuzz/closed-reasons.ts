@@ -5,11 +5,11 @@ interface Line {
   readonly atMs: number
 }
 
-/** Reasons why servers closed connections, as their logs say. */
+/** Collects from the servers' logs why they closed connections. */
 export class ClosedReasons {
   /**
-   * Lines by server and remote address. One address may have several, because a port is soon used again, and
-   * not every connection has a line.
+   * Log lines by server and remote address. An address may have several lines, because ports are soon reused.
+   * Some connections have no line.
    */
   readonly #lines = new Map<string, Line[]>()
 
@@ -24,11 +24,14 @@ export class ClosedReasons {
   addLine(server: string, text: string): void {
     if (!text.includes('"reason"')) return
     const { remote, reason } = JSON.parse(text) as { remote?: string; reason?: string }
-    // A link between servers has a name, not an address. A stranger who uses that name replaces it.
+    // Skip links between servers, which have a name and no address. A hostile client that uses the name
+    // replaces such a link.
     if (remote?.includes(':') && reason !== undefined) this.add(server, remote, reason)
   }
 
-  /** Takes a line with this reason for this connection. @returns false where there is none yet. */
+  /**
+   * Consumes a log line with this reason for this connection. @returns false if there is no such line yet.
+   */
   take(of: { readonly server: string; readonly remote: string; readonly reason: RegExp }): boolean {
     const lines = this.#lines.get(keyOf(of)) ?? []
     const index = lines.findIndex(({ reason }) => of.reason.test(reason))
@@ -38,7 +41,7 @@ export class ClosedReasons {
     return true
   }
 
-  /** A line that nobody has taken for this long; null where there is none. */
+  /** Returns a line that has not been consumed for `forMs`, or null if there is none. */
   untaken(forMs: number): Line | null {
     const beforeMs = performance.now() - forMs
     for (const lines of this.#lines.values()) for (const line of lines) if (line.atMs < beforeMs) return line

@@ -1,4 +1,4 @@
-/** Makes frames that a client of the ZooKeeper listener might send, and others that no client would. */
+/** Generates valid and invalid frames for the ZooKeeper listener. */
 import { type FieldType, JuteWriter, type Layout } from '../../protocol/zookeeper/jute.ts'
 import { MULTI_OPS } from '../../protocol/zookeeper/multi.ts'
 import { OPS, type OpName } from '../../protocol/zookeeper/ops.ts'
@@ -12,7 +12,7 @@ export interface KnownSession {
   readonly password: Uint8Array
 }
 
-/** There are few paths, so that operations meet. */
+/** There are few paths, so that operations often hit the same znodes. */
 const GOOD_PATHS = ['/a', '/a', '/a', '/b', '/b', '/a/b', '/a/b', '/a/b/c', '/c', '/c/d', '/a/n-']
 /** Illegal paths, and paths with a meaning to the server. */
 const ODD_PATHS = [
@@ -63,7 +63,7 @@ const SESSIONS_MAX = 20
 /** Length of the answer to a greeting, without and with the flag of a read-only session. */
 const SESSION_BYTES = [36, 37]
 
-/** Makes the first packet of a connection and some frames behind it. */
+/** Generates the first packet of a connection and some frames after it. */
 export function zookeeperFrames(rng: Rng, known: readonly KnownSession[]): Requests {
   const maker = new FrameMaker(rng)
   const greeting = maker.greeting(known)
@@ -75,7 +75,8 @@ export function zookeeperFrames(rng: Rng, known: readonly KnownSession[]): Reque
 /** Remembers the session that a coordinator has opened, for clients that resume it. */
 export function rememberSession(known: KnownSession[], answer: Uint8Array): void {
   const length = answer[3] ?? 0
-  if (answer.length < 4 + length || !SESSION_BYTES.includes(length)) return // an answer to a word
+  // An answer to a four-letter command.
+  if (answer.length < 4 + length || !SESSION_BYTES.includes(length)) return
   const { sessionId, password, timeoutMs } = decodeConnectResponse(answer.subarray(4, 4 + length))
   if (timeoutMs <= 0 || password === null) return
   if (known.length === SESSIONS_MAX) known.shift()
@@ -84,17 +85,17 @@ export function rememberSession(known: KnownSession[], answer: Uint8Array): void
 
 class FrameMaker {
   readonly #rng: Rng
-  /** Number of changed frames so far. */
+  /** Number of mutated frames so far. */
   mutated = 0
   #xid = 0
-  /** Part of a frame that was made before, to be put into others. */
+  /** A part of an earlier frame, to be inserted into later frames. */
   #last: Uint8Array = new Uint8Array(8)
 
   constructor(rng: Rng) {
     this.#rng = rng
   }
 
-  /** Makes a frame of any operation. Sometimes it is right, mostly it is changed. */
+  /** Generates a frame of any operation. Most frames are mutated, and some stay valid. */
   frame(): Uint8Array {
     const frame = this.#request(this.#opName())
     const isRight = this.#rng.chance(0.2)
@@ -193,7 +194,7 @@ class FrameMaker {
     writer.int(-1)
   }
 
-  // Changes.
+  // Mutates a frame.
 
   #changed(frame: Uint8Array): Uint8Array {
     const rng = this.#rng
@@ -209,7 +210,7 @@ class FrameMaker {
     return framed
   }
 
-  /** The length is rarely wrong, because a wrong one shifts everything behind it. */
+  /** The length is only rarely mutated, because a wrong length shifts all later frames. */
   #lengthOf(payload: Uint8Array): number {
     const rng = this.#rng
     if (rng.chance(0.997)) return payload.length

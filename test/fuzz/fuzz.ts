@@ -1,7 +1,7 @@
 /**
- * Opens hostile connections at a listener, with a well-behaved client among them. No process may end, hang or
- * grow without bound. Wrong input closes its own connection, at the native and the peer port with the right
- * reason in the log. Nothing is left of the connections when they have gone.
+ * Opens hostile connections at a listener, while a well-behaved client uses it too. No process may exit, hang
+ * or grow without bound. Invalid input must close only its own connection. At the native and peer ports, the
+ * log must give the right reason. A closed connection must leave no state behind.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -10,10 +10,10 @@ import { FuzzError, type Target } from './target.ts'
 import { type KnownSession, type Visit, VisitMaker } from './visit-maker.ts'
 import { openWitness, type Witness } from './witness.ts'
 
-/** Number of visits at the same time. */
+/** Number of concurrent visits. A visit is one hostile connection. */
 const AT_ONCE = 48
 const LOOK_MS = 100
-/** A line that is not in the log after this time will not come. */
+/** How long to wait for an expected log line. */
 const LINE_MS = 3000
 const SETTLE_MS = 20_000
 /** The servers themselves may hold this many connections or watches more than at the beginning. */
@@ -26,9 +26,9 @@ interface FuzzOptions {
   readonly seed: number
   /** `native`: the native port and the peer port. */
   readonly listeners: Listeners
-  /** Number of changed inputs that must be sent. */
+  /** Number of mutated inputs to send. */
   readonly mutated: number
-  /** Is told the counts now and then. */
+  /** Called now and then with the counts so far. */
   readonly onProgress?: (result: FuzzCounts) => void
 }
 
@@ -37,7 +37,9 @@ export interface FuzzCounts {
   readonly right: number
   readonly mutated: number
   readonly replayed: number
-  /** Number of connections that the other side closed, as it must, and of those whose reason is in a log. */
+  /**
+   * Number of connections that the server rightly closed, and the number of those whose reason is in a log.
+   */
   readonly refused: number
   readonly explained: number
 }
@@ -46,7 +48,7 @@ export interface FuzzResult extends FuzzCounts {
   readonly seconds: number
   readonly witnessCalls: number
   readonly witnessMaxMs: number
-  /** Memory of each process in bytes: before, at most, and after. */
+  /** Memory of each process in bytes: before, peak and after. */
   readonly memory: Readonly<Record<string, MemoryLook>>
 }
 
@@ -56,7 +58,7 @@ interface MemoryLook {
   after: number
 }
 
-/** @throws {FuzzError} the message says what happened, and names the seed and the visit that repeat it. */
+/** @throws {FuzzError} with what happened, and with the seed and the visit that reproduce it. */
 export async function fuzz(target: Target, options: FuzzOptions): Promise<FuzzResult> {
   const witness = await openWitness(target, options.listeners)
   try {
@@ -66,7 +68,7 @@ export async function fuzz(target: Target, options: FuzzOptions): Promise<FuzzRe
   }
 }
 
-/** A connection that was closed, and whose reason was not read yet. */
+/** A closed connection whose reason has not been found in the log yet. */
 interface Expected {
   readonly server: string
   readonly remote: string
@@ -85,7 +87,7 @@ class Run {
   #expected: Expected[] = []
   /** Sessions of coordinators that hostile clients have opened, to be resumed. */
   readonly #sessions: KnownSession[] = []
-  /** A visit that has ended, to be repeated. */
+  /** A finished visit that a later visit may replay. */
   #before: Visit | null = null
   #failure: unknown = null
 
@@ -172,7 +174,7 @@ class Run {
     if (listeners !== 'native') return maker.requests(listeners)
     const before = this.#before
     const made = maker.visit(before)
-    // A visit is repeated at most once, because two connections of one name would replace each other.
+    // A visit is replayed at most once, because two connections with the same name would replace each other.
     if (made.replayed > 0) this.#before = null
     return made
   }
@@ -212,8 +214,8 @@ class Run {
   }
 
   /**
-   * Checks that each line of a log is about a connection that had to be closed for that reason. Where all
-   * connections have a line, none may lack it. Visits at other listeners do not know their reasons.
+   * Checks that each logged reason is the one expected for its connection. If the target logs every closed
+   * connection, no line may be missing. Visits at other listeners have no expected reason.
    */
   #lookAtReasons(): void {
     const { reasons, saysAll } = this.#target
@@ -236,7 +238,7 @@ class Run {
       throw new FuzzError(`${wrong.server} closed ${wrong.remote}, because "${wrong.reason}"`)
   }
 
-  /** Checks that nothing is left of the hostile connections after they have gone. */
+  /** Checks that the servers keep no state of the hostile connections after these have closed. */
   async #settle(before: Readonly<Record<string, number>>): Promise<void> {
     const untilMs = performance.now() + SETTLE_MS
     for (;;) {

@@ -1,4 +1,4 @@
-/** Carries out one visit, and checks how it ends. */
+/** Runs one hostile connection (a visit), and checks how it ends. */
 import { connect, type Socket } from 'node:net'
 import { decodeServerBatch } from '../../protocol/codec/client-codec.ts'
 import { FrameSplitter } from '../../protocol/frame.ts'
@@ -7,13 +7,13 @@ import { FuzzError } from './target.ts'
 import type { Visit } from './visit-maker.ts'
 
 const PATIENCE_MS = 20_000
-/** A client that reads nothing leaves after this time. */
+/** A client that reads nothing disconnects after this time. */
 const DEAF_MS = 500
 /** The client uses many addresses, because a port that was used a moment ago cannot be used again. */
 const ADDRESSES = 100
 
 export interface Visited {
-  /** The address of this client as the other side names it. */
+  /** This client's address as the server sees it. */
   readonly remote: string
   /** Whether the other side closed the connection. */
   readonly closed: boolean
@@ -50,7 +50,8 @@ class HostileClient {
     socket.on('connect', () => void this.#say())
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      // A reset is one way to close a connection: bytes behind the fault were never read.
+      // A reset also counts as a close. It happens when the server has not read the bytes after the invalid
+      // input.
       if (!['ECONNRESET', 'EPIPE'].includes(error.code ?? '')) this.#fail(error.message)
     })
     socket.on('close', () => this.#onClosed())
@@ -69,7 +70,7 @@ class HostileClient {
       this.#socket.write(piece)
     }
     if (ending.type === 'over') this.#socket.end()
-    // Bytes that the system has taken arrive before the end does.
+    // Bytes that the kernel has accepted arrive before the connection closes.
     if (ending.type === 'leaves') this.#socket.end(() => setImmediate(() => this.#end(false)))
   }
 

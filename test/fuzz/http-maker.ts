@@ -1,4 +1,4 @@
-/** Makes requests for the http listener, most of them wrong. */
+/** Generates requests for the http listener, most of them invalid. */
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, type Requests, randomBytes } from './mutations.ts'
 
@@ -73,8 +73,8 @@ const BODIES = ['', '', '', '0\r\n\r\n', 'ffffffff\r\n', '5\r\nhello\r\n', 'zz\r
 const NUMBERS = [0, 0x0d0a0d0a, 0x20202020, -1, 0x0a0a0a0a]
 
 /**
- * Makes some requests in a row. Each has at least one mistake, or asks for something that nobody should ask
- * for.
+ * Generates a sequence of requests. Each has at least one mistake, or asks for something that no client
+ * should ask for.
  */
 export function httpRequests(rng: Rng): Requests {
   const mutated = rng.scale(1, 5)

@@ -1,9 +1,9 @@
 /**
- * `node dist/test/fuzz/main.js --native 1000000 --http 100000 --redis 0 --zookeeper 0 --seed 1`: sends this
- * many changed, absurd and random inputs to each listener of a cluster whose servers are processes of their
- * own. `--native` means the native port of two data servers and the peer port of their coordinator.
- * `--secured`: the cluster has a secret, and nobody without it gets a payload through. The program ends with
- * status 1 at the first thing that no client may cause.
+ * `node dist/test/fuzz/main.js --native 1000000 --http 100000 --redis 0 --zookeeper 0 --seed 1` sends this
+ * many mutated, absurd and random inputs to each listener of a cluster of real processes. `--native` means
+ * the native port of two data servers and the peer port of their coordinator. With `--secured`, the cluster
+ * has a secret, and must accept no payload from a client without it. The program exits with status 1 at the
+ * first failure.
  */
 import { randomBytes } from 'node:crypto'
 import { parseArgs } from 'node:util'

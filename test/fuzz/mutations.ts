@@ -1,24 +1,24 @@
-/** Ways to spoil right bytes. */
+/** Mutations that corrupt valid bytes. */
 import type { Rng } from '../../sim/kernel/rng.ts'
 
-/** Requests that one connection sends, and how many of them are right or not. */
+/** The requests that one connection sends, with the counts of valid and mutated ones. */
 export interface Requests {
   readonly bytes: Uint8Array
   readonly right: number
   readonly mutated: number
 }
 
-/** Describes the bytes. */
+/** What a mutation needs to know about the format of the bytes. */
 interface Matter {
-  /** This many bytes at the front mostly stay as they are, because a wrong header hides what is behind it. */
+  /** The header's length. The header is rarely mutated, because a wrong header hides the bytes after it. */
   readonly headerBytes: number
-  /** Numbers that replace four bytes. */
+  /** Numbers that a mutation may write over four bytes. */
   readonly numbers: readonly number[]
-  /** Bytes of the same kind, to be inserted. */
+  /** Other bytes in the same format, which a mutation may insert. */
   readonly other: Uint8Array
 }
 
-/** Makes one change. The given bytes may be overwritten. A longer or shorter result is a copy. */
+/** Applies one mutation. The given bytes may be overwritten. A longer or shorter result is a copy. */
 export function changedOnce(
   rng: Rng,
   payload: Uint8Array,

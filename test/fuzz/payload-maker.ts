@@ -1,4 +1,4 @@
-/** Makes payloads that clients and servers send each other, and payloads that neither would send. */
+/** Generates valid and invalid payloads of the native protocol. */
 
 import type { ClientMessage, RequestIdentity } from '../../protocol/client-messages.ts'
 import { type ChainItem, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
@@ -24,10 +24,10 @@ import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 
 const NUMBERS = [0, 1, 2, 3, 7, 127, 128, 2 ** 31 - 1, 2 ** 32, 2 ** 40, Number.MAX_SAFE_INTEGER]
-/** Numbers that replace four bytes of a payload: usual ones, and the last bytes of long ones. */
+/** Numbers that a mutation may write over four bytes: common values, and the last bytes of long numbers. */
 const INTS = [0, 1, -1, 0x7f7f7f7f, -0x7f7f7f80, 0x80808080, 0x01ffffff, 0x00010203, 0xff]
 const CHAINS = ['c0', 'c0', 'c0', 'c0', 'c0', 'c1', 'listeners', '', '../..', '__proto__', 'x'.repeat(300)]
-/** There are few keys, so that requests meet. None of them belongs to the witness. */
+/** There are few keys, so that requests often conflict. The well-behaved client uses other keys. */
 const KEYS = Array.from({ length: 40 }, (_, n) => `hostile-${n}`)
 const ODD_KEYS = ['', '\0', '\xff\xfe', 'k'.repeat(4097), '{', '{}', '{a}b', '__proto__']
 const COMMANDS = [
@@ -60,7 +60,7 @@ const CHAIN_KINDS = [
   'encoded',
   'pubsub',
 ] as const
-/** An epoch that is over, and epochs that will never come: messages of both must have no effect. */
+/** A past epoch, and epochs that will never be reached. Messages with these epochs must have no effect. */
 const FENCED_EPOCHS = [0, 2 ** 40, Number.MAX_SAFE_INTEGER]
 const UNFENCED = new Set<string>(['config', 'encoded', 'pubsub'])
 
@@ -81,7 +81,7 @@ export class PayloadMaker {
     return payload
   }
 
-  /** Makes a changed payload. */
+  /** Mutates a payload. */
   changed(payload = this.client()): Uint8Array {
     const rng = this.#rng
     let spoilt = payload
@@ -90,14 +90,14 @@ export class PayloadMaker {
     return spoilt
   }
 
-  /** Makes messages of replicas with absurd numbers. */
+  /** Generates messages between replicas, with absurd numbers. */
   chain(): Uint8Array {
     const items = Array.from({ length: this.#rng.scale(1, 8) }, () => this.#item(this.#rng.pick(NUMBERS)))
     return this.#spoiltAtTimes(encodeChainBatch(items).slice())
   }
 
   /**
-   * Makes messages of replicas in epochs that are over or will never come: a member may send them without any
+   * Generates messages between replicas in past or unreachable epochs. Even from a member, they must have no
    * effect.
    */
   fenced(): Uint8Array {
@@ -120,7 +120,8 @@ export class PayloadMaker {
   }
 
   /**
-   * Makes headers of lists and values that claim far more than there is, and lists of very many empty items.
+   * Generates lists and values whose headers claim far more data than follows, and lists of very many empty
+   * items.
    */
   bomb(): Uint8Array {
     const rng = this.#rng
@@ -193,7 +194,7 @@ export class PayloadMaker {
     return { type: 'read', call, chain, command, options: this.#readOptions() }
   }
 
-  /** Mostly returns none, because an unknown session costs an entry. */
+  /** Mostly returns null, because a request with an unknown session costs a log entry. */
   #identity(): RequestIdentity | null {
     if (this.#rng.chance(0.95)) return null
     const [requestNumber, answeredBelow] = [asRequestNumber(this.#number()), asRequestNumber(this.#number())]
@@ -208,7 +209,7 @@ export class PayloadMaker {
       { type: 'bounded-age', maxAgeMs: asMillis(rng.scale(1, 1e9)) },
       { type: 'bounded-versions', maxVersions: this.#number() },
     ] as const)
-    // A request that waits for a version of the far future is answered when its time is over.
+    // Rarely ask for a future version, because such a request is answered only at its timeout.
     return { consistency, atLeast: asSeq(rng.chance(0.98) ? 0 : rng.below(100)) }
   }
 
@@ -242,7 +243,7 @@ export class PayloadMaker {
         return { type, key, condition }
       case 'append':
       case 'prepend':
-        // Otherwise the few keys would grow up to the limit.
+        // Mostly delete the key. Otherwise the values of the few keys would grow to the size limit.
         return rng.chance(0.2) ? { type, key, value } : { type: 'delete', key, condition: null }
       case 'increment':
         return { type, key, by: rng.pick([1, -1, Number.MAX_SAFE_INTEGER, -Number.MAX_SAFE_INTEGER]) }
@@ -263,7 +264,7 @@ export class PayloadMaker {
     }
   }
 
-  // Messages of replicas.
+  // Generates a message between replicas.
 
   #item(epoch: number): ChainItem {
     return { chain: this.#chain(), message: this.#chainMessage(epoch) }

@@ -1,4 +1,4 @@
-/** Makes payloads for the port at which coordinators hear each other, from a sender that is none of them. */
+/** Generates payloads for the coordinators' peer port, from a sender that is not a coordinator. */
 
 import { encodePayload, type PeerMessage, toWireArray } from '../../coordinator/process/peer-messages.ts'
 import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'

@@ -1,4 +1,4 @@
-/** Data servers that share a chain, and a coordinator, each a process of its own. */
+/** A fuzz target of separate processes: the data servers of one chain, and a coordinator. */
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,7 +12,7 @@ import { ClosedReasons } from './closed-reasons.ts'
 import { FuzzError, heldBy, type Target } from './target.ts'
 import type { ListenerName } from './visit-maker.ts'
 
-/** The program, beside this file in the build. */
+/** The path of the built `catenary` program. */
 const ENTRY = fileURLToPath(new URL('../../cli/main.js', import.meta.url))
 const COORDINATOR = 'coordinator-1'
 const KIB = 1024
@@ -36,7 +36,7 @@ export async function startProcessTarget({
     durability: 'memory',
     logLevel: 'warn',
     sessionTimeoutMs: 10_000,
-    env: { CATENARY_MAX_SESSION_TIMEOUT: '10000' }, // sessions of hostile clients end soon after them
+    env: { CATENARY_MAX_SESSION_TIMEOUT: '10000' }, // so that the sessions of hostile clients expire soon
     ...(secret !== null && { secret }),
   })
   return new ProcessTarget(cluster, secret)
@@ -51,7 +51,7 @@ class ProcessTarget implements Target {
   readonly servers: readonly string[]
   readonly #cluster: LocalCluster
   readonly #logs: LogTail[]
-  /** Process ids at the beginning: a process that was started again is not the one that was attacked. */
+  /** The process ids at the start. A changed id shows that a process was restarted. */
   readonly #pids: ReadonlyMap<LocalProcess, number>
 
   constructor(cluster: LocalCluster, secret: string | null) {

@@ -1,4 +1,4 @@
-/** Makes requests of a hostile client: right ones, changed ones, and bytes that never were a request. */
+/** Generates the requests of a hostile Redis client: valid ones, mutated ones, and random bytes. */
 import { COMMANDS } from '../../redis/registry.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, joined, type Requests } from './mutations.ts'
@@ -61,11 +61,13 @@ const LINES = [
   '$ 1',
 ]
 const KEYS = 50
-/** Four characters that may replace others: digits, an end of a line and a half, zeros. */
+/**
+ * Four-byte patterns that a mutation may write: digits, line ends, a line end with type markers, and zeros.
+ */
 const NUMBERS = [0x39393939, 0x0d0a0d0a, 0x0d0a2a24, 0]
 const REQUESTS_MAX = 60
 
-/** Makes some requests in a row, most of them changed. */
+/** Generates a sequence of requests, most of them mutated. */
 export function redisRequests(rng: Rng): Requests {
   const maker = new RequestMaker(rng)
   const inputs = Array.from({ length: rng.scale(1, REQUESTS_MAX) }, () => maker.input())
@@ -74,7 +76,7 @@ export function redisRequests(rng: Rng): Requests {
 
 class RequestMaker {
   readonly #rng: Rng
-  /** Number of changed inputs so far. */
+  /** Number of mutated inputs so far. */
   mutated = 0
 
   constructor(rng: Rng) {
@@ -89,7 +91,7 @@ class RequestMaker {
     return 'y'.repeat(rng.below(20_000))
   }
 
-  /** Makes one whole request. Only its content may be wrong. */
+  /** Generates one well-formed request. Its arguments may be invalid. */
   request(): Buffer {
     const rng = this.#rng
     const name = rng.chance(0.5) ? rng.pick(FREQUENT) : rng.pick(NAMES)
@@ -105,7 +107,7 @@ class RequestMaker {
     return Buffer.from(`*${words.length}\r\n${parts.join('')}`, 'latin1')
   }
 
-  /** Makes a request, and changes it in most cases. */
+  /** Generates a request, and usually mutates it. */
   input(): Uint8Array {
     const rng = this.#rng
     const bytes = this.request()

@@ -1,6 +1,6 @@
 /**
- * Makes the frames of a client without a proof at a server that asks for one. They may count as no more than
- * a failed try.
+ * Generates the frames of a client that cannot authenticate at a server that requires it. The only allowed
+ * effect is a failed login.
  */
 import { encodeFrame } from '../../protocol/frame.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
@@ -15,8 +15,8 @@ const INTS = [0, -1, 0x3d3d3d3d, 0x2c2c2c2c, 0x723d723d]
 const ascii = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0))
 
 /**
- * Makes the frames behind a hello, and says how many of them are spoilt. The first one that is no part of a
- * proof ends the connection.
+ * Generates the frames after a hello, and counts the mutated ones. The first frame that is not part of the
+ * authentication closes the connection.
  */
 export function unprovenFrames(
   rng: Rng,

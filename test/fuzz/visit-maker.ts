@@ -1,4 +1,4 @@
-/** Decides what one hostile connection sends, and how it must end. */
+/** Decides what one hostile connection (a visit) sends, and how it must end. */
 
 import { decodeRequests } from '../../protocol/codec/batch.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
@@ -23,15 +23,15 @@ export type ListenerName = 'native' | 'peer' | 'http' | 'redis' | 'zookeeper'
 export type Ending =
   /** The other side closes it, and writes the reason to its log. */
   | { readonly type: 'refused'; readonly reason: RegExp }
-  /** The last request is answered: everything before it was read, and nothing was wrong. */
+  /** The last request is answered, so the server has read and accepted everything before it. */
   | { readonly type: 'answered'; readonly call: number }
-  /** The client hangs up in the middle of something. */
+  /** The client disconnects in the middle of a message. */
   | { readonly type: 'leaves' }
   /** Another connection of this name replaces it, or the last request is answered. */
   | { readonly type: 'replaced'; readonly call: number }
   /**
-   * The client sends no more, and the other side closes the connection. `hears` is given the first bytes of
-   * the answers. It returns false where they are none of this listener.
+   * The client stops sending, and the server closes the connection. `hears` gets the first bytes of the
+   * answers, and returns false if they are not in this listener's protocol.
    */
   | { readonly type: 'over'; hears(first: Uint8Array): boolean }
   /** The client never reads an answer, and hangs up after a while. */
@@ -39,13 +39,13 @@ export type Ending =
 
 export interface Visit {
   readonly listener: ListenerName
-  /** The server that it visits, unless it visits the peer port. */
+  /** The server to connect to. Not used for the peer port. */
   readonly server: string
-  /** Pieces that are written one after the other, in turns of their own. */
+  /** The chunks to send. Each is written in a separate iteration of the event loop. */
   readonly pieces: readonly Uint8Array[]
   readonly right: number
   readonly mutated: number
-  /** Number of bytes that repeat another connection. */
+  /** Number of bytes that are replayed from another connection. */
   readonly replayed: number
   readonly ending: Ending
 }
@@ -55,17 +55,20 @@ interface Surroundings {
   readonly server: string
   readonly coordinator: string
   /**
-   * Names of other servers of the chain. Where no proof is needed, a client that uses one of these names in
-   * its hello takes that server's place.
+   * Names of the chain's other servers. Without authentication, a client that uses such a name in its hello
+   * replaces that server's connection.
    */
   readonly members: readonly string[]
-  /** True: the servers ask for a proof. */
+  /** Whether the servers require authentication. */
   readonly secured: boolean
   /** Sessions of coordinators that earlier visits have opened. */
   readonly sessions: KnownSession[]
 }
 
-/** Requests of each listener that closes its connections when no more come, and how its answers begin. */
+/**
+ * The listeners that close a connection when its requests end. For each: its request generator, and how its
+ * answers begin.
+ */
 const REQUESTS = {
   http: { make: httpRequests, answers: /^HTTP\/1\.1 / },
   redis: { make: redisRequests, answers: /^[-+:$*_#,(=%~>]/ },
@@ -73,10 +76,13 @@ const REQUESTS = {
 }
 /** Share of the clients that never read their answers. */
 const DEAF_SHARE = 0.04
-/** Numbers of fences begin here. No other request comes near them. */
+/**
+ * The first call number for fences. A fence is the last request of a visit. No other request has such a high
+ * number.
+ */
 const FENCES = 2 ** 45
 const INPUTS_MAX = 30
-/** A changed payload that is refused is replaced this many times by one that may get further. */
+/** If a mutated payload would be refused, another is generated, up to this many times. */
 const TRIES = 4
 const PEER_REASONS = new RegExp(
   [
@@ -92,7 +98,10 @@ const PEER_REASONS = new RegExp(
     'cut short',
   ].join('|'),
 )
-/** The server's reasons for a frame that is too long for a proof, or is none. */
+/**
+ * The server's reasons for closing a connection whose frame is too long for authentication, or is no valid
+ * proof.
+ */
 const UNPROVEN = /^(no proof: .*|frame of \d+ bytes; at most 1024 are allowed here)$/
 
 export class VisitMaker {
@@ -101,7 +110,7 @@ export class VisitMaker {
   readonly #around: Surroundings
   readonly #payloads: PayloadMaker
 
-  /** Each visit has rng of its own, so that it can be repeated from the seed and its number. */
+  /** Each visit has its own rng, so that it can be reproduced from the seed and its number. */
   constructor(seed: Rng, number: number, around: Surroundings) {
     this.#rng = seed.fork(`visit ${number}`)
     this.#number = number
@@ -109,7 +118,7 @@ export class VisitMaker {
     this.#payloads = new PayloadMaker(this.#rng)
   }
 
-  /** Makes a visit at the native or the peer port. `before` is another visit that may be repeated. */
+  /** Generates a visit at the native or the peer port. `before` is an earlier visit that may be replayed. */
   visit(before: Visit | null): Visit {
     const rng = this.#rng
     const how = rng.fraction()
@@ -123,7 +132,9 @@ export class VisitMaker {
     return this.#around.secured ? this.#unproven() : this.#batches()
   }
 
-  /** Makes a visit at a listener that answers requests, and closes the connection when no more come. */
+  /**
+   * Generates a visit at a listener that answers requests, and closes the connection when the requests end.
+   */
   requests(listener: keyof typeof REQUESTS): Visit {
     const { server, sessions } = this.#around
     const { make, answers } = REQUESTS[listener]
@@ -155,10 +166,10 @@ export class VisitMaker {
     return encodeFrame(encodeClientBatch([{ type: 'map-request', call: this.#fence }]))
   }
 
-  /** Sends right and wrong payloads in a row, up to the first that ends the connection. */
+  /** Sends valid and invalid payloads, up to the first one that must close the connection. */
   #batches(): Visit {
     const rng = this.#rng
-    // A server that can be dialled is not answered over the connection that it has dialled.
+    // Claim to have no listener. A peer that listens would get its answers on a separate connection.
     const frames = [this.#hello({ listens: false })]
     const counts = { right: 0, mutated: 0, replayed: 0 }
     let reason: RegExp | null = null
@@ -177,7 +188,7 @@ export class VisitMaker {
     return { listener: 'native', server, pieces: this.#inPieces(joined(...frames)), ...counts, ending }
   }
 
-  /** Mostly makes payloads that can be decoded, because they reach the farthest. */
+  /** Mostly generates payloads that can be decoded, because they reach more of the server's code. */
   #hostilePayload(): Uint8Array {
     let payload = this.#anyHostilePayload()
     for (let left = TRIES; left > 0 && refusalOf(payload) !== null; left--)
@@ -216,7 +227,7 @@ export class VisitMaker {
     return this.#one(this.#inPieces(bytes), { type: 'refused', reason })
   }
 
-  /** Opens many connections under one name. The newest one counts. */
+  /** Opens many connections under one name. The newest connection replaces the older ones. */
   #flood(): Visit {
     const hello = this.#hello({ from: `twin-${this.#rng.below(3)}`, listens: false })
     const bytes = this.#around.secured ? hello : joined(hello, this.#fenceFrame())
@@ -224,7 +235,7 @@ export class VisitMaker {
     return this.#one([bytes], ending)
   }
 
-  /** Leaves while the other side waits for the rest. */
+  /** Disconnects while the server waits for the rest of a message. */
   #unfinished(): Visit {
     const rng = this.#rng
     const length = rng.scale(100, this.#around.secured ? HELLO_BYTES_MAX : TRANSPORT_LIMITS.frameBytesMax)
@@ -240,7 +251,7 @@ export class VisitMaker {
     return this.#one([bytes], { type: 'refused', reason: /frame of \d+ bytes/ })
   }
 
-  /** Uses the name of a member where no proof is needed. Its messages must have no effect all the same. */
+  /** Impersonates a member in a cluster without authentication. The messages must still have no effect. */
   #inMembersName(): Visit {
     const rng = this.#rng
     const hello = this.#hello({ from: rng.pick(this.#around.members), listens: true })
@@ -252,7 +263,7 @@ export class VisitMaker {
     )
   }
 
-  /** Sends everything but a valid proof. */
+  /** Sends anything except a valid proof of the secret. */
   #unproven(): Visit {
     const rng = this.#rng
     const listener = rng.chance(0.15) ? 'peer' : 'native'
@@ -274,7 +285,7 @@ export class VisitMaker {
     return { ...this.#one(pieces, { type: 'refused', reason: PEER_REASONS }), listener: 'peer' }
   }
 
-  /** Repeats another connection byte by byte. */
+  /** Replays another connection byte by byte. */
   #replay(before: Visit): Visit {
     const { right, mutated, replayed } = before
     return { ...before, right: 0, mutated: 0, replayed: right + mutated + replayed }
@@ -292,7 +303,10 @@ export class VisitMaker {
   }
 }
 
-/** The reason for which a server must close the connection that brings this payload; null: it must not. */
+/**
+ * Returns the reason for which a server must close the connection on this payload, or null if it must stay
+ * open.
+ */
 function refusalOf(payload: Uint8Array): RegExp | null {
   try {
     decodeRequests(payload)

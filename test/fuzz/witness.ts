@@ -1,5 +1,6 @@
 /**
- * Well-behaved clients of the attacked listeners. Whatever others do, each of them reads what it has written.
+ * Well-behaved clients (witnesses) of the attacked listeners. During any attack, each must read what it has
+ * written.
  */
 import { connect as connectSocket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -28,7 +29,7 @@ export abstract class Witness {
     return Promise.resolve()
   }
 
-  /** @throws {FuzzError} an answer is wrong. It also throws the client's error where there is no answer. */
+  /** @throws {FuzzError} if an answer is wrong. If there is no answer, it throws the client's error. */
   async look(): Promise<void> {
     const begunMs = performance.now()
     await this.ask()
@@ -36,7 +37,7 @@ export abstract class Witness {
     this.maxMs = Math.max(this.maxMs, performance.now() - begunMs)
   }
 
-  /** Looks again and again until `stop`. */
+  /** Calls `look` repeatedly until `stop` is called. */
   async run(): Promise<void> {
     while (!this.#stopped) {
       await this.look()
@@ -66,8 +67,8 @@ export class NativeWitness extends Witness {
   }
 
   static async connect({ addresses, cluster, credentials }: Target, name: string): Promise<NativeWitness> {
-    // The client has no session: hostile clients guess the numbers of sessions, and its requests would be
-    // taken for answered.
+    // This client uses no session. Hostile clients could guess a session's number and mark its requests as
+    // answered.
     const patience = { timeoutMs: PATIENCE_MS, connectTimeoutMs: PATIENCE_MS }
     const options = { ...patience, exactlyOnce: false, ...credentials }
     const client = await connect({ servers: addresses, cluster, ...options })
@@ -83,8 +84,8 @@ export class NativeWitness extends Witness {
   }
 
   /**
-   * A busy server makes the client dial again. A write without a session may then have happened, so the
-   * client repeats it.
+   * The client reconnects when the server is busy. The outcome of a write without a session is then unknown,
+   * so retry it.
    */
   async #put(key: string, value: string): Promise<void> {
     for (let left = TRIES; ; left--) {
@@ -105,7 +106,7 @@ export class NativeWitness extends Witness {
       )
   }
 
-  /** Where a proof is needed, nobody else has written anything. */
+  /** With authentication, also check that no hostile client has written anything. */
   override async checkAll(): Promise<void> {
     let count = 0
     for await (const { key } of this.#client.scan())
@@ -124,7 +125,7 @@ export class NativeWitness extends Witness {
   }
 }
 
-/** Answers that end the wait of the Redis client, right or wrong. */
+/** Matches a complete answer, right or wrong, so that the Redis client can stop waiting. */
 const WHOLE = /^\+OK\r\n(\$-1\r\n|\$\d+\r\n[^\r]*\r\n)$|-/
 
 /** Sets its own key and reads it back. A FLUSHALL of another client may come between. */
@@ -199,7 +200,7 @@ class ZnodeWitness extends Witness {
   }
 }
 
-/** Opens the client that watches over the attack on a listener. */
+/** Opens the well-behaved client for a listener. */
 export function openWitness(
   target: Target,
   listener: 'native' | 'http' | 'redis' | 'zookeeper',

@@ -17,7 +17,10 @@ function solution(lab: number, mutant: string | null): Exports {
   return lab === 4 ? { lab, ...code } : { lab, createReplica: code }
 }
 
-/** The command makes these runs and more, so it finds whatever is found here. */
+/**
+ * Grades with few seeds. The real command runs these seeds and more, so it finds every bug that is found
+ * here.
+ */
 const grade = async (exports: Exports, seeds = 4) => (await gradeStudent(inProcess(exports), seeds)).grade
 const violated = (found: Grade) => violatedIn(found).map(({ id }) => id)
 

@@ -1,4 +1,4 @@
-/** Replicas as real processes, and what the grader says when they misbehave. */
+/** Tests students' replicas that run as real processes, and the grader's messages when they misbehave. */
 import { existsSync, readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { gradeStudent, gradeText, violatedIn } from '../../learn/grade/grade.ts'
@@ -29,7 +29,7 @@ describe.each(IS_LONG ? (['lab-2.py', 'lab-3.go'] as const) : (['lab-2.py'] as c
   })
 })
 
-/** A program that does this when its first event comes. */
+/** Creates a program that runs this code when its first event arrives. */
 const script = (text: string) =>
   handIn('replica', `#!/bin/sh\necho '{"type":"hello","lab":1}'\nread event\n${text}\nsleep 600\n`)
 

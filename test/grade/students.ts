@@ -1,4 +1,4 @@
-/** Students for tests: modules in this process, and files. */
+/** Students' submissions for tests: modules that run in this process, and files. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { extname, join } from 'node:path'
@@ -7,10 +7,10 @@ import type { LoadedStudent } from '../../learn/grade/load-student.ts'
 import { type Exports, labOf, moduleReplica } from '../../learn/grade/module-replica.ts'
 import { type Effect, readEffect } from '../../learn/grade/protocol.ts'
 
-/** The time for one event where no test waits for its end. */
+/** The timeout for one event. It is long, for the tests that do not expect a timeout. */
 export const PATIENCE_MS = 120_000
 
-/** Runs a module over the same lines as the grader does, but without processes. */
+/** Runs a module with the grader's line protocol, but in this process. */
 export function inProcess(exports: Exports): LoadedStudent {
   const effects: Effect[] = []
   const write = (line: string) => {
@@ -36,7 +36,7 @@ export function handIn(name: string, text: string): string {
   return join(directory, name)
 }
 
-/** The skeleton of a language, with a solution in the place of its first half. */
+/** Returns the skeleton of a language, with its first half replaced by a solution. */
 export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
   const skeleton = readFileSync(`docs/labs/skeletons/replica${extname(solution)}`, 'utf8')
   return (

@@ -1,4 +1,6 @@
-/** The mutants run rarely. These tests show at once when one of them has lost the code that it changes. */
+/**
+ * The mutation tests run rarely. These fast tests fail when the code that a mutant changes no longer exists.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -6,7 +6,9 @@ import { runScript, tree, write } from './tree.ts'
 const BUILD =
   "const { mkdirSync, writeFileSync } = require('node:fs'); mkdirSync('dist', { recursive: true }); writeFileSync('dist/.tsbuildinfo', '')"
 
-/** A package whose build writes the stamp, as the compiler does, and then ends with `status`. */
+/**
+ * Creates a package whose build writes the stamp file, as the compiler does, and then exits with `status`.
+ */
 function packageTree(status: number): string {
   const root = tree({ 'chain/a.ts': '', 'build.cjs': `${BUILD}; process.exitCode = ${status}` })
   write(root, 'package.json', JSON.stringify({ name: 'x', scripts: { build: 'node build.cjs' } }))
@@ -15,7 +17,7 @@ function packageTree(status: number): string {
 
 const run = (root: string) => runScript('build-if-needed.mjs', '--root', root)
 
-/** Moves a file's time, in place of waiting for the clock. */
+/** Changes a file's modification time, so that the test need not wait. */
 function age(root: string, path: string, seconds: number): void {
   const time = Date.now() / 1000 - seconds
   utimesSync(join(root, path), time, time)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { runScript, tree } from './tree.ts'
 
-// Invented names, so that this file does not pass for a test of a real invariant.
+// The names are invented, so that the script does not count this file as a test of a real invariant.
 const WELL = {
   'protocol/invariants.ts': `
     export const INVARIANTS = {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { runScriptHere, tree } from './tree.ts'
 
-/** What the script says of a tree, without the summary line. */
+/** Runs the script on these files, and returns its output without the summary line. */
 async function offencesOf(files: Readonly<Record<string, string>>): Promise<readonly string[]> {
   const { status, lines } = await runScriptHere('check-layers.mjs', '--root', tree(files))
   const offences = lines.filter((line) => !line.startsWith('layers: '))

@@ -1,4 +1,4 @@
-/** Links in the documents lead somewhere, and the generated page is current. */
+/** Checks that the links in the documents are not broken, and that the generated page is up to date. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

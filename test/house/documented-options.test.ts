@@ -1,4 +1,4 @@
-/** The options and defaults in the tables of the documents are those of the commands. */
+/** Checks that the options and defaults in the documents' tables match those of the commands. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -11,7 +11,7 @@ import { serverCommand } from '../../cli/commands/server.ts'
 
 const read = (path: string): string => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
 
-/** Removes the commas of thousands, and line breaks. */
+/** Removes thousands separators and line breaks. */
 const plain = (text: string): string => text.replace(/(?<=\d),(?=\d{3}(?!\.?\d))/g, '').replace(/\s+/g, ' ')
 
 /** The commands by the names that the tables give them. */
@@ -25,7 +25,7 @@ const COMMANDS: Readonly<Record<string, CommandModule>> = {
 
 function optionsOf(name: string): { key: Record<string, true>; default: Record<string, unknown> } {
   const { builder } = COMMANDS[name] ?? expect.fail(`there is no command ${name}`)
-  // The declarations of yargs leave this method out.
+  // The type declarations of yargs omit `getOptions`.
   const built = (builder as (argv: Argv) => Argv)(yargs([])) as Argv & { getOptions(): never }
   return built.getOptions()
 }
@@ -50,7 +50,7 @@ test.each(['docs/OPERATIONS.md', 'docs/COORDINATOR.md'])('%s names real options 
   expect(rows.length).toBeGreaterThan(5)
   for (const { flags = '', command = 'coordinator', default: cell = '' } of rows) {
     const names = flags.replace(/`-*/g, '').split(', ')
-    // A cell has one default for all, or one for each flag, or one for each command.
+    // A cell has a single default, or one for each flag, or one for each command.
     const defaults = plain(cell.replace(/`|;.*/g, '')).split(', ')
     for (const [i, commandName] of command.split(', ').entries()) {
       const options = optionsOf(commandName)

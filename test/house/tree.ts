@@ -6,7 +6,7 @@ import { onTestFinished, vi } from 'vitest'
 
 const SCRIPTS = join(import.meta.dirname, '../../scripts')
 
-/** Writes files into a fresh folder that goes away with the test. */
+/** Writes files into a new folder, which is deleted after the test. */
 export function tree(files: Readonly<Record<string, string>>): string {
   const root = mkdtempSync(join(tmpdir(), 'catenary-house-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
@@ -21,7 +21,7 @@ export function write(root: string, path: string, content: string): void {
 
 export interface Outcome {
   readonly status: number | null
-  /** Lines of both streams: what the script found, then its summary. */
+  /** The lines of stdout and stderr: the script's findings, then its summary. */
   readonly lines: readonly string[]
 }
 

@@ -8,14 +8,17 @@ import { handIn, PATIENCE_MS, solved } from '../grade/students.ts'
 import { startBrowser } from '../support/browser.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from './fake-cluster.ts'
 
-// A module of a student runs in a program that exists only in the build.
+// Import from dist/, because a student's module is run by a program that exists only in the build.
 const { loadStudent }: typeof import('../../learn/grade/load-student.ts') = await import(
   fileURLToPath(new URL('../../dist/learn/grade/load-student.js', import.meta.url))
 )
 
 const PAGE = fileURLToPath(new URL('../../dist/page/', import.meta.url))
 
-/** Notices whether a process is ever shown as unknown. That lasts only until it has missed more polls. */
+/**
+ * Records whether the page ever displays a process as unknown. That state is brief: it ends after more missed
+ * polls.
+ */
 const WATCH_FOR_DOUBT = `new MutationObserver(() => {
   window.hasDoubted ||= document.querySelector('main')?.textContent.includes('Its state is unknown')
 }).observe(document, { subtree: true, childList: true, characterData: true })`
@@ -66,7 +69,7 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
       if (message.type() === 'error') errors.push(message.text())
     })
     await page.addInitScript(WATCH_FOR_DOUBT)
-    // The address as somebody would type it, without what follows the port.
+    // The address as a user would type it, with nothing after the port.
     await page.goto(`http://127.0.0.1:${lab.port}/`)
     await page.waitForFunction("performance.getEntriesByName('interactive').length > 0")
     expect.soft(await page.evaluate('window.catenary.state.route.type')).toBe('live')
@@ -90,7 +93,7 @@ test('the page shows a cluster live, a death, the story of it, and kills by its 
     await page.getByRole('row', { name: 'n1 has a lease' }).waitFor()
     await lab.close()
     await page.getByText('the server of this page does not answer').waitFor()
-    // The browser itself remarks that the server no longer listens.
+    // Ignore the browser's own network errors, which appear because the server has stopped.
     expect(errors.filter((text) => !text.includes('net::ERR_'))).toEqual([])
     await page.close()
   } finally {
@@ -141,7 +144,7 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
   expect(foreign.status, 'a form of another site cannot start the file').toBe(403)
 })
 
-/** Its leader goes back by one entry at a time, and its follower obeys old messages. */
+/** A wrong solution: its leader backs up one entry at a time, and its follower accepts stale messages. */
 const LAB_4 = `export const lab: number = 4
 export const nextIndexAfter = (log, nextIndex) => nextIndex - 1
 export function onAppendEntries(log, { prevIndex, prevTerm, entries }) {

@@ -9,7 +9,7 @@ import { exportSite } from '../../learn/page/serve/export-site.ts'
 test('the exported site has a page without scripts for each chapter, and all its links lead somewhere', async () => {
   const site = mkdtempSync(join(tmpdir(), 'catenary-site-'))
   onTestFinished(() => rmSync(site, { recursive: true }))
-  // To save time, only two chapters get their runs.
+  // To save time, the runs of only two chapters are exported.
   const chapters = CHAPTERS.filter(({ number }) => number === 1 || number === 7)
   await exportSite(site, { pageDirectory: join(import.meta.dirname, '../../dist/page'), chapters })
   const read = (name: string) => readFileSync(join(site, 'guide', name), 'utf8')

@@ -1,4 +1,4 @@
-/** Processes of a cluster as their http listeners show them, without the processes. */
+/** Fake http listeners that answer like the processes of a cluster. */
 
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -8,7 +8,7 @@ import { replicaFields, servingMembers, statusOfCoordinator, statusOfServer } fr
 interface FakeProcess {
   readonly address: string
   status: unknown
-  /** Takes requests and answers none. */
+  /** If true, the listener accepts requests but never answers. */
   hangs: boolean
   kill(): Promise<void>
 }
@@ -61,7 +61,7 @@ export const coordinatorStatus = (member: string, role = 'leader', term = 2) =>
     manager: { ...MANAGER, name: member },
   })
 
-/** `fast` requests of at most 1 ms and `slow` ones of at most 10 ms. */
+/** Builds the latencies of `fast` requests of at most 1 ms, and `slow` requests of at most 10 ms. */
 export const requestTimes = (operation: string, fast: number, slow: number) => ({
   listener: 'native',
   operation,

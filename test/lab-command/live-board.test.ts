@@ -8,7 +8,10 @@ import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 
 const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }
 
-/** n1 -> n2 -> n3, of which n3 is not asked. `grown`: by how many entries since the first look. */
+/**
+ * Builds a snapshot of the chain n1 -> n2 -> n3, in which n3 is not polled. `grown` is the number of entries
+ * added since the first poll.
+ */
 function snapshot(atMs: number, grown: number, incarnation = 1): LiveSnapshot {
   const servers = ['n1', 'n2'].map((name) => {
     const status = serverStatus(name)

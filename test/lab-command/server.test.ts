@@ -36,7 +36,7 @@ async function cluster() {
 
 type Look = LiveEvent & { type: 'look' }
 
-/** Reads the stream until an event is as wanted. */
+/** Reads the stream until an event satisfies `wanted`. */
 async function until(opened: Lab, wanted: (event: Look) => boolean): Promise<Look> {
   const controller = new AbortController()
   const response = await fetch(`http://127.0.0.1:${opened.port}/live/events`, { signal: controller.signal })

@@ -8,7 +8,10 @@ import { listenBare } from '../bench/bare-node/bare-socket.ts'
 
 type Asked = ClientMessage & { type: 'read' | 'write' }
 
-/** One server that is alone in each of its chains. `answer` may refuse a request; else it went well. */
+/**
+ * Starts a fake server that is the only member of each of its chains. Every request succeeds unless `answer`
+ * refuses it.
+ */
 export async function startFakeServer(
   chainCount: number,
   answer: (message: Asked) => ServerMessage | null = () => null,
@@ -35,7 +38,7 @@ export async function startFakeServer(
   const { port, server } = await listenBare(
     (send) => (payload) => send(encodeFrame(encodeServerBatch(decodeClientBatch(payload).map(reply)))),
   )
-  const servers = ['127.0.0.1:1', `127.0.0.1:${port}`] // nobody listens at the first
+  const servers = ['127.0.0.1:1', `127.0.0.1:${port}`] // the first address is unreachable
   const how = { transport: 'tcp', reads: 'spread', consistency: 'strong' } as const
   onTestFinished(() => void server.close())
   return { heard, spec: { kind: 'catenary', servers, ...how } as const }

@@ -3,14 +3,14 @@ import type { LoadTask, Loop } from '../../compare/load/task.ts'
 import { ycsb } from '../../compare/workloads.ts'
 
 /**
- * Answers what was submitted in one iteration after `delayMs`, unless it stalls: then when the stall ends.
+ * Answers the operations of each iteration after `delayMs`. During a stall, it answers when the stall ends.
  */
 export class FakeTarget implements Target {
   readonly submitted: Operation[] = []
   inFlight = 0
   inFlightMax = 0
   closed = false
-  /** Decides what becomes of an operation: an error, null, or no answer at all. */
+  /** Decides the outcome of an operation: an error, null for success, or no answer at all. */
   outcome: (operation: Operation) => string | null | 'never' = () => null
   readonly #delayMs: number
   #queue: { operation: Operation; done: Done }[] = []
@@ -57,7 +57,7 @@ export class FakeTarget implements Target {
   }
 }
 
-/** A short closed loop of reads, changed as told. */
+/** Builds a short closed loop of reads. `change` overrides its fields. */
 export function loadTask(change: Partial<LoadTask> & { loop?: Loop } = {}): LoadTask {
   return {
     target: { kind: 'redis', endpoint: '127.0.0.1:1', wait: 0 },

@@ -1,4 +1,4 @@
-/** Real load processes: they run what the build made of compare/load (npm test builds first). */
+/** Tests real load processes. They run the built code of compare/load (`npm test` builds first). */
 import { afterAll, describe, expect, test } from 'vitest'
 import { LoadProcesses } from '../../compare/load/run-load-process.ts'
 import { startFakeServer } from './fake-server.ts'

@@ -56,7 +56,7 @@ async function serve(id: string, holds: PretendServer['holds'] = {}): Promise<Pr
   return server
 }
 
-/** `n1 n2* +n3`, with `*` for one that does not serve yet and `+` for a joiner. */
+/** Describes a chain as `n1 n2* +n3`: `*` marks a member that does not serve yet, and `+` a joiner. */
 function chain(id = 'c0'): string {
   const config = configFromJson(zk.text(`/catenary/chains/${id}`) ?? '')
   if (!config) return 'none'
@@ -133,7 +133,7 @@ describe('one manager', () => {
     await until(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
     expect(chain()).toMatch(/n\d/)
     const last = chain().split(' ')[0] ?? ''
-    await serve(last) // wiped
+    await serve(last) // its disk was wiped
     await expect
       .poll(() => manager.status().waiting[0]?.reason)
       .toContain(`${last} is back, but without the data`)
@@ -194,7 +194,8 @@ describe('several managers', () => {
     zk.expire(servers[0]?.client.session.sessionId ?? 0n)
     await until(() => chain(), 'n2 n3 n4')
     const epochs = configFromJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
-    // Each epoch was written by one of them, and by one only. (What the tree shows is told a moment later.)
+    // Exactly one manager wrote each epoch. Poll, because a manager counts a change shortly after the tree
+    // has it.
     await until(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochs)
     const ids = new Set([second, third].map((m) => m.status().cluster?.clusterId))
     expect(ids.size).toBe(1)

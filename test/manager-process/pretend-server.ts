@@ -4,7 +4,10 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 
 let lives = 0
 
-/** Registers as a data server does, and reports at once whatever each configuration wants to hear. */
+/**
+ * A fake data server. It registers like a real one, and at once sends the report that each configuration
+ * requires.
+ */
 export class PretendServer {
   readonly id: string
   readonly client: CoordinatorClient
@@ -29,7 +32,7 @@ export class PretendServer {
     const json = JSON.stringify({ ...registration, holds: this.#holds, draining })
     await this.client.ensurePath('/catenary/servers')
     await this.client.create(`/catenary/servers/${id}`, json, { ephemeral: true })
-    // Whoever lives says so when another one comes or goes.
+    // Whenever a server registers or disappears, rewrite the registration to show that this server is alive.
     this.client.watchChildren('/catenary/servers', () => {
       this.client.setData(`/catenary/servers/${id}`, json).catch(() => {})
     })

@@ -23,8 +23,8 @@ interface Connection {
 }
 
 /**
- * The real tree of one member behind a socket, without log, clock or other members. Sessions end when a test
- * says so.
+ * A minimal coordinator: the real tree behind a socket, without a log, a clock or other members. Sessions
+ * expire only when the test expires them.
  */
 export class TinyCoordinator {
   readonly tree = newTree()
@@ -42,7 +42,7 @@ export class TinyCoordinator {
     if (typeof address === 'object' && address) this.#port = address.port
   }
 
-  /** Stops answering; the tree and the sessions stay. */
+  /** Stops answering, but keeps the tree and the sessions. */
   async stop(): Promise<void> {
     const server = this.#server
     this.#server = null

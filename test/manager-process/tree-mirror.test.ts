@@ -23,7 +23,7 @@ async function register(id: string): Promise<void> {
   await client.create(`/catenary/servers/${id}`, JSON.stringify(registration))
 }
 
-/** The client, whose connection breaks at one of its requests. */
+/** Wraps the client so that its connection breaks at a chosen request. */
 function breaking(at: { left: number }): CoordinatorClient {
   return new Proxy(client, {
     get(target, name) {

@@ -29,7 +29,7 @@ async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<u
 test('coordinators that were set back learn again what an operator had changed last', async () => {
   const there = { ...CLUSTER, replicationFactor: 3, revision: 1, generation: 2 }
   const kept = { ...CLUSTER, replicationFactor: 5, revision: 4, generation: 3 }
-  // The tree stays the same one, and its generation with it.
+  // The tree itself was not replaced, so it keeps its generation.
   expect(await recovered(there, kept)).toEqual({ ...kept, generation: 2 })
 })
 

@@ -15,8 +15,8 @@ interface Change {
 }
 
 /**
- * A model of a chain as clients see it: one store, one copy, commands one after the other. It is slow and
- * obvious, and keeps every state that ever was, to find out which of them a read has seen.
+ * A model of a chain as clients see it: a single store that runs one command at a time. It is slow but
+ * obvious. It keeps every past state, so that a test can find the state that a read saw.
  */
 export class SequentialStore {
   readonly order: Entry[] = []
@@ -36,7 +36,7 @@ export class SequentialStore {
     return null
   }
 
-  /** Seq of the newest write of a key among the first `point` entries, also where it deleted the key. */
+  /** Seq of the newest write or deletion of a key among the first `point` entries. */
   writtenAt(key: Key, point: number): number {
     return (this.#changes.get(key) ?? []).findLast((change) => change.seq <= point)?.seq ?? 0
   }
@@ -55,14 +55,14 @@ export class SequentialStore {
     }
   }
 
-  /** What a command answers, and leaves behind, right after the entries so far. */
+  /** Evaluates a command after all entries so far. Returns its result and the new state of its keys. */
   run(command: WriteCommand, wallMs: number): { result: WriteResult; after: Map<Key, Versioned | null> } {
     const seq = asSeq(this.length + 1)
     const after = new Map<Key, Versioned | null>()
     const read = (key: Key): Versioned | null => {
       const now = this.stateAt(key, this.length)
       if (now === null || now.expiresAtWallMs === 0 || now.expiresAtWallMs > wallMs) return now
-      if (!after.has(key)) after.set(key, null) // whoever meets a key whose time has passed deletes it
+      if (!after.has(key)) after.set(key, null) // a command deletes any expired key that it touches
       return null
     }
     const put = (key: Key, value: Uint8Array, expiresAtWallMs: number) => {

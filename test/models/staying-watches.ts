@@ -5,7 +5,7 @@ import type { Request } from '../../protocol/zookeeper/ops.ts'
 import { XIDS } from '../../protocol/zookeeper/ops.ts'
 import { decodeNotification, decodeRequest, readReply } from '../../protocol/zookeeper/packets.ts'
 
-/** What was changed in the tree, in the order of the log. */
+/** One committed change of the tree, with its zxid. */
 export type CommittedChange = Pick<Change, 'type' | 'path'> & { readonly zxid: number }
 
 type Heard =
@@ -17,7 +17,7 @@ interface Watch {
   readonly recursive: boolean
 }
 
-/** Writes down what a client hears, connection by connection. */
+/** Records the events and replies that a client receives on each of its connections. */
 export class WatchTranscript {
   readonly connections: Heard[][] = []
 
@@ -69,11 +69,11 @@ function read(packet: Uint8Array, asked: ReadonlyMap<number, Request>): Heard {
 }
 
 /**
- * Checks that, before each reply, exactly the changes up to its zxid that a watch of the connection covers
- * have been reported, each once and in order.
+ * Checks the watch events before each reply. Every watched change up to the reply's zxid must have been
+ * reported, once and in order, and no other change.
  *
  * @returns the number of checked events.
- * @throws an event is missing, superfluous, too early or out of order.
+ * @throws if an event is missing, superfluous, too early or out of order.
  */
 export function checkTranscript(
   connections: readonly (readonly Heard[])[],

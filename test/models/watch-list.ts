@@ -10,7 +10,7 @@ interface Watch {
   readonly connection: number
 }
 
-/** Which watches a type of removeWatches and checkWatches names. */
+/** For each watcher type of removeWatches and checkWatches, the watches that it selects. */
 const NAMED: Readonly<Record<number, (watch: Watch) => boolean>> = {
   1: ({ table, mode }) => table === 'child' && mode === 'standard',
   2: ({ table, mode }) => table === 'data' && mode === 'standard',
@@ -53,15 +53,15 @@ export class WatchList {
     this.#watches = this.#watches.filter((watch) => watch.connection !== connection)
   }
 
-  /** Pairs of path and table that a connection watches. */
+  /** Counts the pairs of path and table that a connection watches. */
   countOf(connection: number): number {
     const own = this.#find((watch) => watch.connection === connection)
     return new Set(own.map(({ table, path }) => `${table} ${path}`)).size
   }
 
   /**
-   * The watches that an event calls, as `connection type path`. Those of one trigger have no order, so they
-   * are sorted.
+   * Returns the watches that a change triggers, as `connection type path`. Their order is not defined, so
+   * they are sorted.
    */
   fire({ type, path }: Pick<Change, 'type' | 'path'>): string[] {
     const parent = path.slice(0, path.lastIndexOf('/')) || '/'

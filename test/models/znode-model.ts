@@ -1,6 +1,6 @@
 /**
  * A model of ZooKeeper's tree: one list of znodes that is always searched completely. It follows the tables
- * of the specification. It has one session that never ends, and neither the log nor its gaps in zxids.
+ * of the specification. It has one session that never expires. It has no log, and so no gaps between zxids.
  */
 import { createHash } from 'node:crypto'
 
@@ -31,7 +31,7 @@ interface Node {
   version: number
   aversion: number
   created: number
-  /** Number of children that it has ever had. */
+  /** Number of children that were ever created under this znode. */
   births: number
   writtenMs: number
   bornMs: number
@@ -58,7 +58,7 @@ export class ZnodeModel {
     bornMs: 0,
   }))
 
-  /** An error's code, or 0; all of them or none take effect. */
+  /** Applies all operations or none. Returns an error code, or 0 for success. */
   do(ops: readonly ModelOp[], who: readonly Id[], nowMs: number): number {
     const before = structuredClone(this.#nodes)
     for (const op of ops) {
@@ -175,7 +175,7 @@ export class ZnodeModel {
     return typeof node.kind === 'object' && nowMs - node.writtenMs > node.kind.ttlMs
   }
 
-  // Quotas: of what is below /app alone, counted anew after every change.
+  // Counts the znodes and bytes for the quota from scratch. Only /app has a quota.
 
   #stats(): { count: number; bytes: number } {
     const counted = this.#nodes.filter(({ path }) => path === '/app' || path.startsWith('/app/'))
@@ -193,7 +193,10 @@ export class ZnodeModel {
     return bytes <= 0 || now.bytes + bytes <= limit('byteHardLimit')
   }
 
-  /** While there are limits; and from the moment on when limits or stats are created. */
+  /**
+   * Updates the quota's stats znode: after a change in /app while limits exist, and when the limits or stats
+   * znode is written.
+   */
   #recount(changed: string): void {
     const stats = this.#at('/zookeeper/quota/app/zookeeper_stats')
     const hasLimits = this.#at('/zookeeper/quota/app/zookeeper_limits') !== undefined

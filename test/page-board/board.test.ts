@@ -19,7 +19,7 @@ const get = (key: string, at?: string, client = 'client-2'): Action => ({
 
 const done = (board: Board, action: Action) => expect(board.act(action)).toBeNull()
 
-/** What every client was told, in order. */
+/** Returns the answers that each client received, in order. */
 const answers = (board: Board) =>
   board.view.clients.flatMap(({ operations }) => operations.map(({ text, answer }) => `${text}: ${answer}`))
 
@@ -65,7 +65,7 @@ describe('a run', () => {
     expect(board.view.znodes.some(({ path }) => path === '/catenary/chains/c0')).toBe(true)
     expect(board.view.caption?.file).toMatch(/\.ts$/)
     expect(board.arrows(0, board.view.atMs).some(({ label }) => label.startsWith('append'))).toBe(true)
-    // What did not change is the same object.
+    // An unchanged part of the view is still the same object.
     expect(board.view.configs).toBe(before.configs)
     expect(board.view).toBe(board.view)
   })

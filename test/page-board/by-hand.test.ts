@@ -8,7 +8,7 @@ import { Rng } from '../../sim/kernel/rng.ts'
 import { Scheduler } from '../../sim/kernel/scheduler.ts'
 import { Trace } from '../../sim/kernel/trace.ts'
 
-/** A link that never breaks, from `a` to `b`, and what came over it. */
+/** A link from `a` to `b` that never breaks. It records the delivered messages. */
 class OneLink {
   readonly scheduler = new Scheduler()
   readonly network: Network
@@ -50,7 +50,7 @@ class OneLink {
     this.#link.send(++this.#sent)
   }
 
-  /** Does something to one of the messages on their way. */
+  /** Applies a fault to one of the messages in flight. */
   do(which: number, fault: ParcelFault): void {
     const parcels = this.network.parcels()
     const parcel = parcels[which % Math.max(1, parcels.length)]

@@ -9,7 +9,7 @@ import { startBrowser } from '../support/browser.ts'
 
 const ENTRY = fileURLToPath(new URL('../../learn/page/board/board.ts', import.meta.url))
 
-/** The engine alone, as one script that makes `page.Board`. */
+/** Bundles only the simulation engine, as one script that defines `page.Board`. */
 async function bundle(): Promise<string> {
   const outDir = mkdtempSync(join(tmpdir(), 'page-board-'))
   try {

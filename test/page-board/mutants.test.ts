@@ -7,7 +7,7 @@ import type { BoardOptions } from '../../learn/page/board/options.ts'
 
 const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 
-/** A board, and what the stories say of it. */
+/** A board, with helper methods for the test scenarios below. */
 class Stage {
   readonly board: Board
 
@@ -38,7 +38,7 @@ class Stage {
     expect(holds()).toBe(true)
   }
 
-  /** The next message of this kind to this server. */
+  /** Holds back the next message of this kind to this server. */
   async hold(kind: string, to: string, label: string): Promise<number> {
     const found = () =>
       this.board.view.messages.find((one) => one.to === to && one.kind === kind && one.label === label)
@@ -56,7 +56,7 @@ class Stage {
 
 interface Story {
   readonly options?: Partial<BoardOptions>
-  /** What goes wrong: what clients see, or a broken promise. */
+  /** The expected failure: a history that is not linearizable, or the name of a violated invariant. */
   readonly shows: 'not-linearizable' | string
   run(stage: Stage): Promise<void>
 }
@@ -187,7 +187,7 @@ const STORIES: Record<MutantName, Story> = {
     },
   },
   'longest-log': {
-    // It needs a seed with which the visitor's session is at the leader.
+    // This case needs a seed with which the visitor's session is connected to the leader.
     shows: 'LeaderCompleteness',
     async run(stage) {
       const { board } = stage
@@ -212,7 +212,7 @@ const STORIES: Record<MutantName, Story> = {
   },
 }
 
-/** Some draws get in the way of a story. With one of so many seeds it can be told. */
+/** Number of seeds to try. A scenario does not work with every seed, but it works with one of these. */
 const SEEDS = 12
 
 /** Finds a run that shows what goes wrong without the rule. */
@@ -240,7 +240,8 @@ describe('a rule that is left out', () => {
         expect(board.verdict.reason).toMatch(/^get x \(client-2, \d+ to \d+ ms\) found/)
         expect(board.history.marks.some(({ kind }) => kind === 'not-linearizable')).toBe(true)
       }
-      // Of the others the whole simulation says so, under every fault.
+      // For these mutants, check that the same scenario is correct with the rule. The simulator checks this
+      // for the other rules.
       if (!['no-lease-check', 'tail-without-lease', 'no-fence', 'no-handoff'].includes(name)) return
       const right = new Stage(await Board.open({ ...options, seed }))
       await run(right)

@@ -7,10 +7,10 @@ import type { BoardVerdict } from '../../learn/page/board/view.ts'
 
 const LINES_MAX = 10_000
 
-/** Everything that must be seen again. Null: nothing is expected. */
+/** The results that a replay must reproduce. A field that is null is not checked. */
 interface Expected {
   readonly conclusion: BoardVerdict['conclusion'] | null
-  /** Names of broken promises, in order; `bug` for one without a name. */
+  /** Names of the violated invariants, in order. `bug` stands for a violation without a name. */
   readonly violations: readonly string[] | null
   /** The hash of the run. It is valid only within one version of the code. */
   readonly hash: string | null
@@ -100,7 +100,7 @@ function parsed(json: string): unknown {
   }
 }
 
-/** Describes what was expected and not seen; empty where everything was. */
+/** Describes each expectation that was not met. The result is empty if all were met. */
 export function missed(
   expected: Expected,
   seen: { readonly verdict: BoardVerdict; readonly hash: string },
@@ -117,9 +117,9 @@ export function missed(
 }
 
 interface ScenarioResult {
-  /** Null where the text is no scenario. */
+  /** The board after the run, or null if the text is not a valid scenario. */
   readonly board: Board | null
-  /** What was expected and not seen, or why the text is no scenario. Empty: everything was as expected. */
+  /** The expectations that were not met, or why the text is not a valid scenario. Empty on success. */
   readonly failures: readonly string[]
 }
 

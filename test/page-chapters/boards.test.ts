@@ -11,10 +11,12 @@ interface Seen {
   readonly view: BoardView
   /** The operations in the order of their calls. */
   readonly operations: readonly OperationView[]
-  /** Its answer, or its state where it has none. */
+  /**
+   * Returns the answers of the operations with this text. For an unanswered operation it returns the state.
+   */
   said(text: string): readonly string[]
   tookMs(text: string): readonly number[]
-  /** The view at so many ms after the scenario's beginning. */
+  /** Returns the view `ms` milliseconds after the start of the scenario. */
   at(ms: number): BoardView
   replica(server: string, view?: BoardView): { epoch: number; role: string; last: number; commit: number }
   readonly epochs: readonly string[]
@@ -26,7 +28,7 @@ function scenarioOf(chapter: number, id: string): BoardScenario {
   return scenario
 }
 
-/** Each scenario is run once; what is seen of it is read several times. */
+/** Caches the runs: each scenario runs once, and several tests read its outcome. */
 const runs = new Map<BoardScenario, Promise<Seen>>()
 
 function run(scenario: BoardScenario): Promise<Seen> {

@@ -4,8 +4,8 @@ import type { Operation } from '../../sim/checker/operations.ts'
 import type { Verdict } from '../../sim/checker/verdict.ts'
 
 /**
- * Writes the calls and answers of a stage's clients as the checker reads them. The number of the frame is the
- * time.
+ * Converts the calls and answers of a stage's clients into the checker's operations. The frame number serves
+ * as the time.
  */
 export function operationsOf(frames: readonly StageFrame[]): readonly Operation[] {
   return (frames.at(-1)?.operations ?? []).map(({ client, input, output, from, to }, id) => ({
@@ -18,7 +18,7 @@ export function operationsOf(frames: readonly StageFrame[]): readonly Operation[
   }))
 }
 
-/** Null where no client did anything. */
+/** Returns the checker's verdict, or null if the stage has no client operations. */
 export function checkStage(frames: readonly StageFrame[]): Verdict | null {
   const operations = operationsOf(frames)
   return operations.length === 0 ? null : check(operations, { model: 'key-value' })

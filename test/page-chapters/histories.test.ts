@@ -43,7 +43,7 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   })
 })
 
-/** Checks history 1 or 2 after its read of 1 was dragged. */
+/** Checks history 1 or 2 after the reader has dragged its read of the value 1 along the time axis. */
 function isRightAfter(number: 1 | 2, { by }: { by: number }) {
   const scenario = LINEARIZABILITY.scenarios[number - 1]
   if (scenario?.kind !== 'history') throw new Error('not a history')

@@ -21,7 +21,7 @@ async function run(protocol: ProtocolName, conditions: Conditions, untilMs = RAC
   return lane
 }
 
-/** The figures that the reader can see of one protocol at a stop. */
+/** Returns the numbers that the page displays for one protocol at a given time. */
 function viewOf(lane: Lane, nowMs: number) {
   const { record, conditions } = lane
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
@@ -65,7 +65,9 @@ const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.2
 const [OVERLOADED, TIMED_OUT, PROMPT] = [within(150, 5000), within(1400, 2800), within(20, 60)]
 const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
 
-/** Words of each stop, and what they claim about the protocols that are named. */
+/**
+ * For each stop of a race: a phrase of its text, and the facts that the phrase claims about each protocol.
+ */
 const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   healthy: {
     'the same write': { [ALL]: { write: { median: null }, members: [0, 1, 2] } },

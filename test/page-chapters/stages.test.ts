@@ -47,7 +47,7 @@ describe.each(stages)('$name', ({ frames, expect: expected }) => {
     for (const frame of all) {
       expect(frame.nodes.map(({ id }) => id)).toEqual(ids)
       expect(frame.caption).not.toBe('')
-      // The page has room for the labels of so many.
+      // The page has room for the labels of at most eight arrows.
       expect(frame.arrows.length, frame.caption).toBeLessThanOrEqual(8)
       for (const { from, to } of frame.arrows) {
         expect(ids).toContain(from)

@@ -3,7 +3,7 @@ import { recordRun } from '../../learn/page/board/told-run.ts'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
 import { has, stop } from '../../learn/page/chapters/facts.ts'
 
-/** A longer sentence needs a third line on the screen of a hall. */
+/** A longer sentence would need a third line on a lecture hall's screen. */
 const CHARACTERS_MAX = 130
 
 const boards = CHAPTERS.flatMap(({ number, scenarios }) =>
@@ -17,7 +17,8 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
-  // The stops are visited backwards: a verdict of a later moment must not show at an earlier one.
+  // Visit the stops backwards, to check that the verdict of a later moment is not displayed at an earlier
+  // one.
   for (const { say, look, when, claims, atMs } of stops.toReversed()) {
     board.seek(atMs)
     const { view, verdict } = board

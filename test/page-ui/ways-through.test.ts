@@ -1,7 +1,4 @@
-/**
- * However a visitor goes through a scenario, the same happens in it: played, event by event, and with looks
- * back in between.
- */
+/** A scenario must give the same run whether a visitor plays it, steps through it, or rewinds in between. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { Board } from '../../learn/page/board/board.ts'
 import type { BoardScenario } from '../../learn/page/chapters/chapter.ts'

@@ -6,7 +6,7 @@ export const SCREENS = [
   { width: 390, height: 844, textPx: 10, lecture: false },
 ]
 
-/** Returns what is wrong with the picture that is shown. */
+/** A browser script that returns the layout problems of the current picture. */
 const FLAWS = `({ textPx, lecture }) => {
   const all = (selector) => [...document.querySelectorAll(selector)].filter((each) => box(each).width > 0)
   const box = (each) => each.getBoundingClientRect()

@@ -13,7 +13,9 @@ export interface Shape {
   readonly width?: number
   readonly height?: number
   readonly dark?: boolean
-  /** True for a page without motion, as in most tests: nothing has to come to rest before it is clicked. */
+  /**
+   * True turns off animations, as most tests do. A click then need not wait for an element to stop moving.
+   */
   readonly calm?: boolean
 }
 
@@ -24,8 +26,8 @@ interface Opened {
 }
 
 /**
- * Gives a test file one browser, and checks after each test that its pages had no errors and asked for
- * nothing but themselves.
+ * Gives a test file one browser. After each test it checks that the pages had no errors and requested no
+ * other resources.
  */
 export function pagesFromDisk() {
   let browser: Browser | null = null
@@ -65,13 +67,16 @@ export function pagesFromDisk() {
     return { page, errors, requests }
   }
   return {
-    /** A page of its own, closed after the test. */
+    /** Opens a new page, which is closed after the test. */
     open: async (shape: Shape = {}): Promise<Page> => {
       const found = await openAnew(shape)
       opened.push(found)
       return found.page
     },
-    /** The one page of all tests that need no other: as a visitor who goes on from where he is. */
+    /**
+     * Navigates the page that is shared by all tests that need no new page. It keeps its state, as for a real
+     * visitor.
+     */
     goTo: async (hash: string): Promise<Page> => {
       visited ??= await openAnew({ hash: '#1' })
       await visited.page.evaluate(`new Promise((resolve) => {
@@ -85,7 +90,7 @@ export function pagesFromDisk() {
   }
 }
 
-/** Runs so many events that matter. */
+/** Steps through `count` significant events. */
 export const step = (page: Page, count: number) =>
   page.evaluate(`(async () => { for (let i = 0; i < ${count}; i++) await window.catenary.runner.step() })()`)
 
@@ -97,9 +102,9 @@ export const hashOf = (page: Page) => page.evaluate<string>('window.catenary.run
 export const ready = (page: Page) => page.waitForFunction(READY)
 
 /**
- * Presses what has these names, one after the other, as fast as the page goes: each must be there, and be
- * enabled. For the many; that the few which matter most can be reached by mouse is Playwright's to prove, at
- * a tenth of a second each.
+ * Clicks the controls with these names in order, from inside the page. Each must exist and be enabled. This
+ * is fast. Only the most important controls get a real mouse click from Playwright, which takes a tenth of a
+ * second.
  */
 export const press = (page: Page, ...names: readonly string[]) =>
   page.evaluate(`(async () => {

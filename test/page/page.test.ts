@@ -13,14 +13,14 @@ test('is one file of at most 450 KB compressed', () => {
   expect(gzipSync(readFileSync(PAGE_FILE)).length).toBeLessThan(450_000)
 })
 
-/** Whatever can be operated and has no name that could be read aloud. */
+/** A browser script that finds the controls without an accessible name for screen readers. */
 const NAMELESS = `[...document.querySelectorAll('button, input, select, textarea, summary, canvas, [role=button], [role=img]')]
   .filter((element) => !(element.getAttribute('aria-label') || element.textContent.trim() || element.labels?.length))
   .map((element) => element.outerHTML)`
 
 /**
- * Opens each menu again for each of its choices; some are refused, in words, since what they ask for is so
- * already.
+ * A browser script that clicks every choice of every menu. The page refuses some choices with a message,
+ * because they would change nothing.
  */
 const CLICK_ALL = `(async () => {
   const frame = () => new Promise((resolve) => setTimeout(resolve))
@@ -48,7 +48,7 @@ const CLICK_ALL = `(async () => {
   return clicked
 })()`
 
-/** Labels that lie on a card, or on each other. */
+/** A browser script that finds labels that overlap a card or another label. */
 const OVERLAPS = `(() => {
   const rects = (selector) => [...document.querySelectorAll(selector)]
     .map((element) => [element.dataset.node ?? element.textContent, element.getBoundingClientRect()])

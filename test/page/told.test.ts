@@ -107,7 +107,7 @@ test('an embedded scene opens at its stop, has no bars, and does not lead away',
   await page.locator('.dot.raft, .dot.zookeeper').first().waitFor({ state: 'attached' })
 })
 
-/** Collects the ends of the lines that are drawn from now on and are neither level nor upright. */
+/** Collects the end points of all diagonal lines that are drawn from now on. */
 const WATCH_ARROWS = `{
   const drawing = CanvasRenderingContext2D.prototype
   let path = []

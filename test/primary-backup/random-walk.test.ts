@@ -15,7 +15,7 @@ const primaryBackup = (options: ReplicaOptions): Core => {
   return { replica: state.replica, step: (event, out) => step(state, event, out) }
 }
 
-/** The chain's checker and manager, over a primary and its backups. */
+/** Runs random walks of a primary and its backups, with the same checker and manager as for a chain. */
 function walkMany(options: { first: number; count: number; steps: number }) {
   const sum = { strongReads: 0, acknowledged: 0, snapshots: 0 }
   for (let i = 0; i < options.count * factor; i++) {

@@ -18,7 +18,7 @@ const derive = (password: string, salt: Uint8Array, iterations: number) =>
   pbkdf2Sync(password, salt, iterations, 32, 'sha256')
 const unknownUsersKey = new Uint8Array(32).fill(7)
 
-/** RFC 7677 §3. */
+/** The example exchange of RFC 7677 §3. */
 const RFC = {
   clientNonce: 'rOprNGfwEbeRWgbNEkqO',
   serverNonce: '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0',
@@ -30,7 +30,7 @@ const RFC = {
   verdict: 'v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=',
 }
 
-/** Has one user, whose principal is not of interest. */
+/** Creates a user directory with one user. The user's principal does not matter here. */
 function directory(user: string, password: string, salt: Uint8Array = RFC.salt): UserDirectory {
   const salted = derive(password, salt, ITERATIONS_MIN)
   const record = recordOf(primitives, { salted, salt, iterations: ITERATIONS_MIN })
@@ -44,7 +44,7 @@ interface Story {
   readonly user?: string
   readonly password?: string
   readonly users?: UserDirectory
-  /** What each side takes for the hellos. */
+  /** The hellos as each side has seen them (the channel binding). */
   readonly seen?: { readonly client: Uint8Array | null; readonly server: Uint8Array | null }
 }
 
@@ -101,7 +101,7 @@ describe('SCRAM-SHA-256', () => {
       type: 'refused',
       reason: 'has not seen the hellos that were said here',
     })
-    // Somebody in between who puts in the `c` that the server wants has to sign it, too.
+    // A man in the middle cannot just substitute the `c` that the server expects, because `c` is signed, too.
     const { server, proof } = prove({ seen: { client: other, server: hellos } })
     const right = prove().proof.split(',')[0] ?? ''
     expect(server.onFinal(proof.replace(/^c=[^,]+/, right)).type).toBe('refused')

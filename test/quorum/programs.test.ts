@@ -20,7 +20,7 @@ const programOf = (requests: Requests) =>
     { keys: [asKey('k')], protocol: 3, watched: new Map() },
   )
 
-/** A new member applies these programs. @returns its store, and what it makes of the last one. */
+/** Applies these programs on a new member. @returns its store, and the result of the last program. */
 function memberAfter(...programs: readonly Requests[]) {
   const store = new MemoryStore()
   const outcomes = programs.map((requests, index) => {

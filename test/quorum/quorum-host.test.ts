@@ -116,8 +116,8 @@ describe('a member of a quorum', () => {
     const leader = await world.elected()
     const [patient, restarted] = othersOf(world, leader)
     if (patient === undefined || restarted === undefined) throw new Error('alone')
-    // One member hears nothing until its election timeout ends. Then the other one restarts, and the leader
-    // is gone.
+    // One follower is cut off until its election timeout ends. Then the leader is cut off, and the other
+    // follower restarts.
     world.cutOnly(patient)
     await world.pass(2_600)
     world.cutOnly(leader)
@@ -130,7 +130,7 @@ describe('a member of a quorum', () => {
 })
 
 describe('a member that lacks what is gone', () => {
-  /** One member was away while the others wrote and cut their logs. It is back. */
+  /** Cuts one member off while the other members write and truncate their logs, and then reconnects it. */
   async function leftBehind() {
     const world = new QuorumWorld()
     const leader = await world.elected()
@@ -175,7 +175,7 @@ describe('a member that lacks what is gone', () => {
     world.cutOnly(absent)
     absent.host.store.setMeta({ receivingSnapshot: true })
     const { host, flushes } = world.restart(absent.name)
-    expect(flushes).toHaveLength(0) // the log has to say first that its older records are void
+    expect(flushes).toHaveLength(0) // the log must first record that its older records are invalid
     await world.pass(200)
     expect([flushes.length, host.status.receivingSnapshot]).toEqual([1, true])
     flushes.pop()?.()
@@ -191,7 +191,8 @@ describe('a member that lacks what is gone', () => {
     absent.host.store.setMeta({ receivingSnapshot: true })
     world.restart(absent.name)
     await world.pass(200)
-    // The store is empty now, and no torso. So only the log can say that its older records are void.
+    // The store is now empty, with no trace of the partial snapshot. So only the log can record that its
+    // older records are invalid.
     const third = world.restart(absent.name)
     expect(third.host.raft).toMatchObject({ term, log: { last: 0 } })
     world.cutOnly(null)

@@ -11,7 +11,10 @@ export const NAMES = ['n1', 'n2', 'n3'].map(asServerId)
 
 export type Answer = Parameters<QuorumHost['reply']>[1]
 
-/** One incarnation of a member. The test gets its answers, and says when a flush of its store may begin. */
+/**
+ * One incarnation of a member. The test receives its answers, and decides when a flush of its store may
+ * begin.
+ */
 export class Node {
   readonly name: ServerId
   readonly host: QuorumHost
@@ -37,7 +40,7 @@ export class Node {
   }
 }
 
-/** A simulated cluster with one quorum of three, whose members the test asks directly. */
+/** A simulated cluster with one Raft group of three. The test sends requests directly to its members. */
 export class QuorumWorld extends SimCluster {
   readonly nodes: ReadonlyMap<ServerId, Node>
   #requests = 0
@@ -58,7 +61,7 @@ export class QuorumWorld extends SimCluster {
     this.boot()
   }
 
-  /** Starts a server again with all that it has written. It knows its group at once. */
+  /** Restarts a server with all the data that it has written. The server knows its group at once. */
   restart(name: ServerId): Node {
     const server = this.server(name)
     const group = this.observer.tree.config(CHAIN)
@@ -70,14 +73,14 @@ export class QuorumWorld extends SimCluster {
     return this.nodes.get(name) as Node
   }
 
-  /** Cuts this member off from the two others, and no other one. Messages that a cut has held are lost. */
+  /** Isolates this member, and reconnects any other. Messages that were held back by a partition are lost. */
   cutOnly(node: Node | null): void {
     for (const a of NAMES) for (const b of NAMES) this.network.break(a, b)
     this.heal()
     for (const other of NAMES) if (node !== null && other !== node.name) this.cut(node.name, other)
   }
 
-  /** @throws {Error} a rule was broken meanwhile. */
+  /** @throws {Error} if an invariant was violated during this time. */
   async pass(ms: number): Promise<void> {
     await this.seconds(ms / 1000)
     if (this.failure !== null) throw new Error(this.failure.what)
@@ -91,7 +94,7 @@ export class QuorumWorld extends SimCluster {
     return leader
   }
 
-  /** Gives a member a request. @returns the answer, if it comes within some round trips and syncs. */
+  /** Gives a member a request. @returns the answer, if it arrives within a few round trips and syncs. */
   async ask(node: Node, make: (request: RequestId) => HostEvent): Promise<Answer | undefined> {
     const request = asRequestId(++this.#requests)
     const { process, server } = this.server(node.name)

@@ -7,7 +7,8 @@ import { staleLeaderRun } from './stale-leader-plan.ts'
 const TIMEOUT_MS = 120_000
 
 /**
- * A member that helps any candidate, as the core alone would do: after a restart it has forgotten the leader.
+ * A broken member that votes for any candidate, as plain Raft would. After a restart it ignores the leader's
+ * lease.
  */
 class Disloyal extends QuorumHost {
   protected override mayHeed(): boolean {
@@ -15,7 +16,7 @@ class Disloyal extends QuorumHost {
   }
 }
 
-/** A leader that answers strong reads by itself, whoever may lead meanwhile. */
+/** A broken leader that answers strong reads locally, even if another leader has been elected. */
 class Rash extends QuorumHost {
   override get leaseUntilMs(): number {
     return Number.POSITIVE_INFINITY
@@ -30,7 +31,7 @@ const mutant =
 
 const failureOf = async (options: SimulationOptions) => (await simulate(options)).failure
 
-/** What the first failing seed has found. */
+/** Returns the failure that the first failing seed finds. */
 async function noticed(seeds: number, options: (seed: number) => SimulationOptions): Promise<string | null> {
   for (let seed = 1; seed <= seeds; seed++) {
     const failure = await failureOf(options(seed))

@@ -4,12 +4,12 @@ import type { SimulationOptions } from '../../sim/simulate.ts'
 /**
  * The worst case for a leader's lease:
  *
- * 1. Clients write, and then pause. The tail no longer hears the leader, but the third member does, so
- * the leader's lease goes on.
+ * 1. Clients write, and then pause. The tail loses contact with the leader. The third member keeps contact,
+ *    so the leader's lease is still renewed.
  * 2. The leader loses its links to all other servers, but keeps its clients. At the same moment the third
- * member restarts, and so forgets the leader.
+ *    member restarts, and so forgets the leader.
  * 3. The tail's election timeout has ended, and it asks the third member for its vote. Once elected, it
- * commits the writes of some clients.
+ *    commits the writes of some clients.
  * 4. Other clients read at the old leader, whose lease is still valid for a while.
  */
 export function staleLeaderRun(seed: number): SimulationOptions & { readonly plan: FaultPlan } {
@@ -22,7 +22,7 @@ export function staleLeaderRun(seed: number): SimulationOptions & { readonly pla
   at(strikeMs, 'crash', { type: 'crash', targets: [place('middle')], downMs: [5] })
   const alone = { type: 'alone', target: place('head'), clientsToo: false } as const
   at(strikeMs, 'partition', { type: 'partition', shape: alone, forMs: 2500 })
-  // A client that starts again asks for a map, and may hear of the new leader.
+  // A restarted client asks for the cluster map, and so may learn of the new leader.
   for (let client = 0; client < CLIENTS / 2; client++)
     at(strikeMs + 700, 'client-crash', { type: 'client-crash', client, downMs: 5 })
   for (const burstMs of [100, ...[300, 500, 650, 800, 1000, 1100, 1200, 1300].map((ms) => strikeMs + ms)])

@@ -17,7 +17,7 @@ let reader: CoordinatorClient
 let writer: CoordinatorClient
 beforeAll(async () => {
   world = await World.start()
-  // Members of their own: what the writer's has acknowledged may not have come to the reader's.
+  // The reader uses another member than the writer, so its member may lag behind acknowledged writes.
   reader = world.client({ member: 1 })
   writer = world.client({ member: 2 })
 })
@@ -29,7 +29,10 @@ const wordsOf = (configuration: Configuration) =>
 const parts = (word: string) => ({ a: word, b: word })
 const whole = (word: string) => `a=${word} b=${word}`
 
-/** The reader, before whose `place`-th request something else happens and has come to its member. */
+/**
+ * Wraps the reader. Before its request number `place`, `happens` runs and its changes reach the reader's
+ * member.
+ */
 function interrupted(place: number, happens: () => Promise<void>): CoordinatorClient {
   let count = 0
   const turn = async <Result>(request: () => Promise<Result>): Promise<Result> => {
@@ -48,7 +51,7 @@ function interrupted(place: number, happens: () => Promise<void>): CoordinatorCl
 }
 
 describe('ready file (ZooKeeper §2.3)', () => {
-  /** The writer's steps by themselves, so that the reader can come between any two of them. */
+  /** The writer's steps as separate functions, so that a read can be placed between any two of them. */
   const steps = (path: string, word: string): (() => Promise<unknown>)[] => [
     () => writer.delete(`${path}/ready`),
     () => writer.setData(`${path}/a`, word),
@@ -58,8 +61,8 @@ describe('ready file (ZooKeeper §2.3)', () => {
 
   test('the reader sees old or new or nothing, wherever the writer comes between its requests', async () => {
     const seen = { old: 0, new: 0, nothing: 0 }
-    // The reader asks for: ready, the names, a, b. The writer has done `first` of its steps before that, and
-    // continues until `last` before one of the requests.
+    // The reader makes four requests: ready, the names, a, b. The writer does `first` steps before the reader
+    // starts, and continues up to step `last` before request number `place`.
     const interleaving = async (place: number, first: number, last: number) => {
       const path = `/ready/${place}-${first}-${last}`
       await publishWithReady(writer, path, parts('old'))
@@ -105,7 +108,7 @@ describe('one transaction', () => {
   })
 })
 
-// Last, because the clients above know one member each.
+// This test kills the leader, so it runs last: each client of the tests above knows only one member.
 test('a reader that waits gets the next whole one; the leader dies in between', async () => {
   await publishWithReady(writer, '/service', parts('one'))
   const everybody = world.client()

@@ -98,7 +98,7 @@ test('group membership (ZooKeeper §2.4): who dies is out when its session ends'
   await member.release()
   await eventually('nobody is left', () => members.length === 0)
   stop()
-  await doomed.release() // to nobody: it does not wait for ever
+  await doomed.release() // must return although the client is disconnected
 })
 
 test('double barrier (ZooKeeper §2.4): all begin together and end together, round after round, though the leader dies', async () => {
@@ -113,7 +113,7 @@ test('double barrier (ZooKeeper §2.4): all begin together and end together, rou
       inside[n] = (inside[n] ?? 0) + 1
       await eventually('all have entered', () => entered[n] === 4)
       await barrier.leave()
-      // Nobody comes out before everybody has begun to leave.
+      // No client may exit the barrier before all have begun to leave.
       expect(entered[n]).toBe(4)
     }
   })
@@ -126,7 +126,7 @@ test('double barrier (ZooKeeper §2.4): all begin together and end together, rou
 test('double barrier: the others leave without one who dies inside', async () => {
   const mortal = world.mortal({ sessionTimeoutMs: 500 })
   const [a, b] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
-  // The first in order is the one for whom the others wait.
+  // The doomed client enters first, because the other clients wait for the first one in the order.
   const doomed = enterBarrier(mortal.client, '/deadly', 3)
   await eventually('it is the first', async () => {
     await a.sync()

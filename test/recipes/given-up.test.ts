@@ -1,4 +1,4 @@
-/** A cancelled recipe leaves nothing behind, whenever it is cancelled, and lets its caller go on at once. */
+/** Whenever a recipe is cancelled, it must leave no znode behind, and must return to its caller at once. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
@@ -27,7 +27,7 @@ afterAll(() => world.stop())
 
 type Recipe = (client: CoordinatorClient, signal: AbortSignal) => Promise<unknown>
 
-/** Each makes a znode of its own; what succeeds before it is given up is given back. */
+/** Recipes that create a znode. If a recipe succeeds before it is cancelled, the znode is released. */
 const MAKING: Readonly<Record<string, Recipe>> = {
   acquireSimpleLock: (client, signal) =>
     acquireSimpleLock(client, '/up/simple', { signal }).then((lock) => lock.release()),
@@ -60,15 +60,15 @@ test.each(Object.entries(MAKING))(
       const giveUp = new AbortController()
       const enough = () => giveUp.abort(new Error('enough'))
       mortal.atReply(Math.floor(n / 2), () => {
-        if (n % 2 === 1) mortal.loseNextReply() // this one
+        if (n % 2 === 1) mortal.loseNextReply() // loses the current reply
         enough()
       })
-      const late = setTimeout(enough, 200) // it waits for somebody else
+      const late = setTimeout(enough, 200) // in case the recipe waits for another client
       const outcome = await recipe(client, giveUp.signal).catch((error: unknown) => error)
       clearTimeout(late)
       if (outcome !== undefined) expect(outcome).toMatchObject({ message: 'enough' })
     }
-    // The session lives on: it is not what tidies up.
+    // The session stays open, so the recipe itself must delete its znodes.
     await eventually('nothing is left', async () => {
       const left = await client.getEphemerals().catch(() => null) // the connection may break once more
       return left?.length === 0

@@ -42,7 +42,7 @@ async function contend(acquire: Acquire, path: string, count: number) {
       await lock.release()
     }
     turns.push(turn())
-    // In line before the next one comes, so that the order of arrival is known.
+    // Wait until this client is queued before starting the next, so that the order of arrival is known.
     await eventually('it waits', async () => {
       await client.sync(path)
       return acquire === acquireLock
@@ -69,7 +69,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple', 12)
     console.log(`simple lock: 11 waiters, ${wakeUps} wake-ups, of which 11 could go on`)
     expect(order).toHaveLength(11)
-    // 11 + 10 + ... + 1, less whoever was not waiting again yet when the next one ended.
+    // At most 11 + 10 + ... + 1 wake-ups. A client misses one if it is not waiting again at the next release.
     expect(wakeUps).toBeGreaterThan(22)
   })
 
@@ -99,7 +99,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     const second = await waiting
     await other.sync()
     expect((await other.exists('/locks/lost-release'))?.czxid).toBe(second.token)
-    // Two over one session are two, as well.
+    // A second acquire on the same session must wait, too.
     const impatience = new AbortController()
     const third = acquireSimpleLock(other, '/locks/lost-release', { signal: impatience.signal })
     await other.sync()
@@ -114,7 +114,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     const next = acquireLock(world.client(), '/locks/dead')
     mortal.die()
     const lock = await next
-    await aborted(first.signal) // its own clock decides, because nobody can tell it
+    await aborted(first.signal) // the client cannot be notified, so its own timer aborts
     expect(lock.token).toBeGreaterThan(first.token)
     mortal.revive()
     await eventually('the session is known to be over', () => mortal.client.state === 'expired')
@@ -195,7 +195,7 @@ test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers togethe
   await inLine(3)
   const secondWrite = note('write 2', acquireWriteLock(d, path, { onWakeUp }))
   await inLine(4)
-  // The paper's `goto 3` would look for ever at the list of this moment, in which both writers stand.
+  // The paper's `goto 3` would loop for ever over the current list of children, which contains both writers.
   const lateReads = [e, f].map((client) => note('read', acquireReadLock(client, path, { onWakeUp })))
   await inLine(6)
   expect(events).toEqual([])
@@ -204,7 +204,8 @@ test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers togethe
   await (await secondWrite).release()
   for (const read of await Promise.all(lateReads)) await read.release()
   expect(events).toEqual(['write 1', 'write 2', 'read', 'read'])
-  // The second reader's end for the first writer, whose end for the second, whose end for both readers.
+  // The readers' releases wake the first writer, its release wakes the second, and that release wakes both
+  // late readers.
   expect(wakeUps).toBeLessThanOrEqual(5)
 })
 

@@ -1,4 +1,4 @@
-/** An ensemble in this process, and clients that a test can cut off, kill, or rob of a reply. */
+/** An ensemble in this process, with clients that a test can disconnect, kill, or make lose a reply. */
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
@@ -9,7 +9,7 @@ import { Ensemble } from '../coordinator-process/ensemble.ts'
 
 const TICK_MS = 100
 
-/** A client whose network the test holds. */
+/** A client whose network the test controls. */
 class Mortal {
   readonly client: CoordinatorClient
   readonly #links = new Set<Link>()
@@ -32,17 +32,17 @@ class Mortal {
     for (const link of this.#links) link.destroy()
   }
 
-  /** It was only cut off: it finds out what became of its session. */
+  /** Reconnects the client, which then finds out whether its session has expired. */
   revive(): void {
     this.#dead = false
   }
 
-  /** What the members answer next is lost with the connection, after they have done what was asked. */
+  /** Breaks the connection at the next reply. The request is applied, but the client never gets the reply. */
   loseNextReply(): void {
     this.#robbed = true
   }
 
-  /** Runs `act` when so many replies have come, before the client gets the last of them. */
+  /** Runs `act` when `count` replies have arrived, just before the client gets the last of them. */
   atReply(count: number, act: () => void): void {
     this.#countdown = count
     this.#atReply = act
@@ -90,13 +90,13 @@ export class World {
         return new World(ensemble)
       } catch (error) {
         await ensemble.stop()
-        // A port that was free a moment ago may be somebody's by now.
+        // Retry, because another process may have taken a port that was free a moment ago.
         if (tries === 3 || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
       }
     }
   }
 
-  /** @param options.member - the only one that it knows. Default: it knows all. */
+  /** @param options.member - the only member that the client knows. Default: it knows all members. */
   mortal(options: { sessionTimeoutMs?: number; member?: number } = {}): Mortal {
     const { sessionTimeoutMs = 4000, member } = options
     const numbers = member === undefined ? this.ensemble.numbers : [member]
@@ -117,7 +117,7 @@ export class World {
     return Array.from({ length: count }, () => this.client())
   }
 
-  /** Stops the leader without a word, and starts it again once another leads. */
+  /** Stops the leader abruptly, and restarts it once another member leads. */
   async killLeader(): Promise<void> {
     const leader = await this.ensemble.leader()
     await this.ensemble.down(leader)

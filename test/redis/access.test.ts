@@ -62,7 +62,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** What ann may do, in Redis's words. */
+/** The permissions of the user ann, as a Redis ACL. */
 const ANN = `ACL SETUSER ann on >geheim resetchannels -@all +@read +@write +@connection +@transaction +@pubsub
   -dbsize -randomkey -flushall -flushdb -client|list -client|kill +acl|whoami +acl|cat +eval ~users/* &users/*`
 

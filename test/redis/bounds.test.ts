@@ -1,4 +1,6 @@
-/** What one client, and all of them together, may cost the Redis listener. */
+/**
+ * Tests the limits on the resources that one client, and all clients together, can use at the Redis listener.
+ */
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
@@ -24,7 +26,7 @@ function dial({ listener }: SoloServer): { socket: Socket; closed: Promise<void>
   return { socket, closed: new Promise((resolve) => socket.once('close', () => resolve())) }
 }
 
-/** The answer, once it has so many bytes. */
+/** Returns the answer once `bytes` bytes of it have arrived. */
 function answer(socket: Socket, bytes: number): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
@@ -46,7 +48,7 @@ test('of those that do not read what they asked for, whoever has most of it has 
     socket.pause()
     socket.write('GET k\r\n'.repeat(20))
   }
-  // A socket that is not read does not hear that it was closed: the listener says it.
+  // A socket that is not read does not notice a close, so wait for the listener's report.
   while (solo.protocolErrors.count === 0) await new Promise((resolve) => setTimeout(resolve, 5))
   expect(solo.listener.unread.total).toBeLessThanOrEqual(6 * MIB)
   good.socket.write('GET k\r\n')
@@ -88,7 +90,7 @@ describe('connections that never log in', () => {
     await dial(asking).closed
     const leaving = dial(asking)
     await login(leaving)
-    leaving.socket.write('RESET\r\n') // nobody again
+    leaving.socket.write('RESET\r\n') // unauthenticated again
     await leaving.closed
     await ping(known)
     await ping(open)
@@ -133,7 +135,7 @@ test('one user cannot take the connections of others', async () => {
   expect((await login('ann')).said).toBe('+OK\r\n')
 })
 
-/** One command, as clients write it. */
+/** Encodes one command as a Redis client does. */
 const request = (...args: string[]) =>
   `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`
 
@@ -179,7 +181,7 @@ test('a client may send a whole pipeline before it reads the first reply', async
   expect(await answer(socket, 5)).toBe('+OK\r\n')
   socket.pause()
   const [round, rounds] = ['*2\r\n$3\r\nGET\r\n$1\r\nk\r\n'.repeat(50_000), 16]
-  // As a blocking client does it: all of it has to be taken by the listener.
+  // Write everything before reading, as a blocking client does. The listener must accept all of it.
   for (let i = 0; i < rounds; i++)
     await new Promise<void>((resolve, reject) =>
       socket.write(round, (error) => (error ? reject(error) : resolve())),

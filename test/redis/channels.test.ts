@@ -87,7 +87,7 @@ describe('channels', () => {
     expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:expired', 'k'])
     await writer.ask('SET', 'k', 'v')
     expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:set', 'k'])
-    // A hash has one event for each command, whatever number of fields it sets; its parts have none.
+    // A hash command causes one event, however many fields it sets. The fields cause no events of their own.
     await writer.ask('HSET', 'h', 'a', '1', 'b', '2')
     await writer.ask('PEXPIRE', 'h', '100000')
     await writer.ask('PERSIST', 'h')
@@ -103,7 +103,7 @@ describe('channels', () => {
     await writer.ask('DEL', 'z')
     for (const event of ['zadd', 'zadd', 'zrem', 'del'])
       expect(words(await listener.reply()).slice(-2)).toEqual([`__keyevent@0__:${event}`, 'z'])
-    // The most wanted ones alone.
+    // Only expiry events, which is the most common setting.
     await writer.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Ex')
     await writer.ask('DEL', 'k')
     await writer.ask('SET', 'other', 'v', 'PX', '1')
@@ -115,7 +115,10 @@ describe('channels', () => {
 })
 
 describe('messages of scripts', () => {
-  /** Publishes in a script, and sets the key, which says that the script has had an effect. */
+  /**
+   * A script that publishes a message. It also sets the key, to show whether the script's effects were
+   * applied.
+   */
   const TELL = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'told', ARGV[1])"
 
   test('leave when the script has committed', async () => {
@@ -126,7 +129,7 @@ describe('messages of scripts', () => {
     expect(await told()).toBe('with a key')
     expect(await driver.ask('EVAL', "redis.call('PUBLISH', 'told', 'without') return 1", '0')).toBe(':1\r\n')
     expect(await told()).toBe('without')
-    // What a script has done before an error stays done, as in Redis.
+    // The effects of a script before an error are kept, as in Redis.
     expect(await driver.ask('EVAL', `${TELL.replace('return', '')} error('x')`, '1', 'k', 'first')).toMatch(
       /^-/,
     )
@@ -170,7 +173,7 @@ describe('messages of scripts', () => {
     }
     const message = messageBytes('channels', 'told', Buffer.from('news'))
     expect(effectsIn(run(ANYBODY)).messages).toEqual([message])
-    // A native client has no channels. It is told so.
+    // A native client has no channels, so its script gets an error.
     expect(effectsIn(run(null)).messages).toEqual([])
     expect(Buffer.from(run(null)).toString()).toContain('only a client of Redis can publish')
   })

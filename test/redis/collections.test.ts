@@ -6,7 +6,7 @@ import { Rng } from '../../sim/kernel/rng.ts'
 import { encodeRequest, type RealRedis, RedisWire, replyEnd, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
-/** Set it for a longer run. */
+/** Set the variable ROUNDS for a longer run. */
 const ROUNDS = Number(process.env['ROUNDS'] ?? 8)
 const REQUESTS = 1000
 
@@ -24,19 +24,19 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** What a letter in a form stands for. */
+/** The values that a letter in a request template stands for. */
 const CHOICES: Readonly<Record<string, readonly string[]>> = {
   M: ['a', 'b', 'c', 'd', 'aa', '', '1', '7', '\xff\x00', 'x'.repeat(70)],
   S: ['-1', '0', '1', '1.5', '2', '3', '1e3', '-inf', 'inf', 'x'],
   /** An index or a count. */
   I: ['-100', '-3', '-2', '-1', '0', '1', '2', '3', '100'],
   N: ['0', '1', '2', '3', '100'],
-  /** The bound of a range of scores, and of names. */
+  /** A bound of a score range, and a bound of a lexicographic range. */
   B: ['-inf', '+inf', '0', '(0', '1', '(1', '2', '(2', '3'],
   L: ['-', '+', '[', '[a', '(a', '[b', '(b', '(c', '\xff'],
 }
 
-/** Forms of requests. `a|b` is one of both, and what follows a `?` is only there in half of the cases. */
+/** Request templates. `a|b` means a or b. The part after a `?` is included half of the time. */
 const FORMS = [
   'DEL K',
   'TYPE K',
@@ -123,10 +123,10 @@ const FORMS = [
   'LMOVE K K LEFT|RIGHT LEFT|RIGHT',
 ]
 
-/** These show members in an order of their own. */
+/** These commands return members in no defined order. */
 const UNORDERED = /^(HGETALL|HKEYS|HVALS|HSCAN|SMEMBERS|SPOP|SRANDMEMBER|SSCAN|SINTER|SUNION|SDIFF|ZSCAN)$/
 
-/** Keys that mostly hold the type of the command, which begins with the same letter. */
+/** Picks a key. Mostly it has the command's type, and its name begins with the same letter as the command. */
 function randomKey(rng: Rng, command: string): string {
   const type = 'HSZL'.includes(command[0] ?? '') && rng.chance(0.7) ? command[0] : rng.pick([...'HSZL'])
   return `{t}${type}${rng.below(2)}`
@@ -142,7 +142,7 @@ function randomRequest(rng: Rng): string[] {
   return words
 }
 
-/** Some of the requests stand in transactions. */
+/** Generates random requests, some of them inside transactions. */
 function randomRequests(rng: Rng): string[][] {
   const requests: string[][] = []
   while (requests.length < REQUESTS) {
@@ -206,7 +206,9 @@ test(`${ROUNDS} times ${REQUESTS} random commands`, { timeout: 20_000 + 5_000 * 
 test('the greatest members of large sorted sets', async () => {
   const rng = new Rng(1)
   const requests: string[][] = []
-  /** The first set has every score once, the second one few scores, and the third one both. */
+  /**
+   * The scores of three sets: all different, only three distinct values, and a mix of equal and different.
+   */
   const scoresOf: ((i: number) => number)[] = [(i) => i * 1.5 - 2000, (i) => i % 3, (i) => Math.max(i, 2900)]
   for (const [set, scoreOf] of scoresOf.entries()) {
     const key = `large${set}`

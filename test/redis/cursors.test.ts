@@ -1,4 +1,7 @@
-/** A scan goes on at every server that has the chain: here several that were told the same. */
+/**
+ * A scan can continue at any replica of the chain. The replicas here are separate servers that got the same
+ * writes.
+ */
 import { afterEach, expect, test } from 'vitest'
 import { RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -33,13 +36,13 @@ test.each([1, 3])(
     const seen: string[] = []
     let [cursor, count] = ['0', 0]
     do {
-      // The third takes over from the others in the middle of the scan.
+      // The third server takes over in the middle of the scan.
       const wire = replicas[count < 20 ? count % 2 : 2] as RedisWire
       const { next, keys } = await page(wire, cursor)
       seen.push(...keys)
       cursor = next
       count++
-      // Other scans do no harm.
+      // Other scans in between must not disturb this one.
       for (let others = 0; others < 3; others++) await page(wire, '0')
     } while (cursor !== '0')
     expect(seen.sort()).toEqual([...KEYS].sort())
@@ -58,7 +61,7 @@ test('keys that are deleted while they are scanned hide no others', async () => 
   do {
     const { next, keys } = await page(replicas[count % 2] as RedisWire, cursor)
     for (const key of keys) seen.add(key)
-    // What was shown, and sometimes what would have come next.
+    // Delete the returned keys, and sometimes also the key that would come next.
     if (keys.length > 0) await everywhere('DEL', ...keys)
     const following = order[order.indexOf(keys.at(-1) ?? '') + 1]
     if (count % 5 === 0 && following !== undefined) {

@@ -1,4 +1,6 @@
-/** Databases of plain clients, at a listener that answers for all chains: `redis://host/1`. */
+/**
+ * Tests numbered databases (`redis://host/1`) for non-cluster clients, at a listener that serves all chains.
+ */
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'

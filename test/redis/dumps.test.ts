@@ -72,7 +72,7 @@ const text = () => (TEXTS[rng.below(TEXTS.length)] ?? String)()
 const texts = (count: number) => Array.from({ length: count }, text)
 const SCORES = ['0', '1.5', '-3', '1e300', '0.1', '-inf', '+inf', '9007199254740993']
 
-/** Commands that make a key of each type, small or large. */
+/** Returns commands that create a key of each type, with `count` members. */
 function makers(count: number): (readonly (string | Buffer)[])[] {
   const scored = texts(count).flatMap((name, i) => [SCORES[i % SCORES.length] ?? '0', name])
   return [
@@ -156,13 +156,13 @@ function sealed(dumped: Buffer | readonly number[], version = 10): Buffer {
   return Buffer.concat([payload, new Crc64().add(payload).bytes])
 }
 
-/** A string as it stands in a payload, if it is short. */
+/** Encodes a short string as in a DUMP payload. */
 const string = (content: string | readonly number[]): number[] => {
   const inner = typeof content === 'string' ? [...Buffer.from(content, 'latin1')] : content
   return [0x40 | (inner.length >> 8), inner.length & 0xff, ...inner]
 }
 
-/** A ziplist of entries without the lengths of those before them. */
+/** Builds a ziplist. It adds to each given entry the length of the previous entry. */
 function ziplist(entries: readonly (readonly number[])[]): number[] {
   let before = 0
   let last = 10
@@ -254,7 +254,7 @@ describe('payloads', () => {
 
   test('small payloads that would become large, or take long, are refused', async () => {
     const megabyte = 2 ** 20
-    // A plain byte, and repetitions of it: 264 bytes for three.
+    // LZF data: one literal byte, then three-byte back references that each expand to 264 bytes.
     const repeated = Array.from({ length: Math.ceil(megabyte / 264) }, () => [0xe0, 0xff, 0]).flat()
     const unpacked = 1 + 264 * (repeated.length / 3)
     const length = (n: number) => [0x80, n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255]
@@ -263,7 +263,7 @@ describe('payloads', () => {
       Buffer.concat([Buffer.from([1, ...length(count)]), ...Array(count).fill(Buffer.from(text))])
     expect(sizeOf(sealed(texts(3)))).toBe(3 * (unpacked + 1))
     await expect(listener.restore('bomb', 0, sealed(texts(17)))).rejects.toThrow('too large to be restored')
-    // Each of these is small enough. Together they unpack too much.
+    // Each payload alone is within the limit, but together they decompress to too many bytes.
     const transaction = listener.multi()
     for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, sealed(texts(1)), 'REPLACE')
     await expect(transaction.exec()).rejects.toThrow('too much at once')
@@ -316,7 +316,7 @@ describe('payloads', () => {
   })
 })
 
-/** Reads a payload to its end. @returns the number of bytes and members that it has become. */
+/** Decodes a whole payload. @returns the number of bytes and members that it decodes to. */
 function sizeOf(payload: Buffer): number {
   let size = 0
   try {

@@ -1,4 +1,4 @@
-/** An exception of a command or script ends its request and nothing else, unless it comes from the store. */
+/** An exception in a command or script must fail only its own request, unless the store threw it. */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { ProgramState } from '../../chain/programs/programs.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'

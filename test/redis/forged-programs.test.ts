@@ -1,4 +1,4 @@
-/** A client at the native port makes the bytes of its programs itself, so they may say anything. */
+/** A client at the native port encodes its programs itself, so a program may contain any bytes. */
 
 import { expect, test } from 'vitest'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'

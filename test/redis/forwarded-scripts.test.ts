@@ -1,4 +1,7 @@
-/** A server knows the scripts of its own clients, wherever they run. The proxy n3 is in no chain. */
+/**
+ * A server caches the scripts of its own clients, even if they run on another server. The proxy n3 is in no
+ * chain.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { sha1 } from '../../redis/sha1.ts'
 import { MovingCluster } from '../support/moving-cluster.ts'

@@ -1,4 +1,7 @@
-/** Somebody who has logged in cannot keep a server busy, or fill it, by patterns, subscriptions and scans. */
+/**
+ * An authenticated user must not be able to use up a server's CPU or memory with patterns, subscriptions or
+ * scans.
+ */
 
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Principal } from '../../protocol/access.ts'

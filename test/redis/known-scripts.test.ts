@@ -1,10 +1,10 @@
-/** The scripts that a server knows by their hash. */
+/** Tests the script cache, in which a server finds scripts by their hash. */
 import { expect, test } from 'vitest'
 import { Scripts } from '../../redis/scripts.ts'
 import { sha1 } from '../../redis/sha1.ts'
 
 const LIMITS = { evaluatedBytesMax: 10_000, loadedBytesMax: 10_000 }
-/** Each of these scripts counts as 1000 bytes, with what it costs besides its text. */
+/** Each of these scripts counts as 1000 bytes: its text plus a fixed overhead. */
 const script = (number: number) => `return ${number}`.padEnd(744)
 const hashOf = (source: string) => sha1(Buffer.from(source))
 

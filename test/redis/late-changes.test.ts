@@ -1,4 +1,7 @@
-/** Tracking while the change feed is behind the reads, as at a proxy or at a replica with a dirty key. */
+/**
+ * Tests client tracking while the changefeed lags behind the reads, as at a proxy or at a replica with a
+ * dirty key.
+ */
 import { expect, test } from 'vitest'
 import type { FeedItem } from '../../client/chain-feed.ts'
 import { ANYBODY } from '../../protocol/access.ts'

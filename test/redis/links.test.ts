@@ -1,4 +1,4 @@
-/** What is published goes over the links by which chains live. */
+/** Published messages use the same links as replication, and must not break them. */
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
@@ -7,7 +7,7 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 const MESSAGES = 20
 let solo: SoloServer
 const sockets: Socket[] = []
-/** A server that hears nothing for a while. */
+/** A server that reads nothing from its connections for a while. */
 const busy = createServer((socket) => void sockets.push(socket.pause()))
 
 beforeAll(async () => {

@@ -1,4 +1,4 @@
-/** One packet can hold hours of work: others are served meanwhile. */
+/** One packet of pipelined requests can hold hours of work. Other clients must be served meanwhile. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'

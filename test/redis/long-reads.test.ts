@@ -1,4 +1,7 @@
-/** The bound on one piece of work holds on a slow machine. Here only the store takes time, by the item. */
+/**
+ * The time limit for one slice of a long read must hold on a slow machine. Here the clock advances only for
+ * each item that the store reads.
+ */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId } from '../../protocol/ids.ts'
@@ -18,7 +21,7 @@ let solo: SoloServer
 let wire: RedisWire
 let other: RedisWire
 let [nowMs, msPerItem, longestMs, pieces] = [0, 0, 0, 0]
-/** Is called after each program that reads. */
+/** Called after each read-only program. */
 let afterPiece = () => {}
 
 beforeAll(async () => {
@@ -68,7 +71,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** Writes at the head at once, between two pieces of a read. */
+/** Applies a write at the head immediately, between two slices of a read. */
 function writeNow(...request: string[]): void {
   const { listener, server } = solo
   const args = Args.of(request)

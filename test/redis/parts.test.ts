@@ -14,7 +14,7 @@ import { encodeRequest } from '../support/redis-wire.ts'
 
 const LIMITS = { bulkBytesMax: 1024, requestBytesMax: 4096 }
 
-/** Requests that come in pieces of this size. */
+/** Parses requests from bytes that arrive in chunks of this size. */
 function read(bytes: Buffer, size: number): string[][] {
   const reader = new RequestReader(LIMITS)
   const found: string[][] = []
@@ -87,7 +87,7 @@ test('numbers', () => {
   expect(addDecimals('10.50', '-0.5')).toBe('10')
   expect(addDecimals('-1', '0.25')).toBe('-0.75')
   expect(addDecimals('5.0e3', '2.0e2')).toBe('5200')
-  // How JavaScript writes small and large numbers.
+  // JavaScript writes very small and very large numbers with an exponent.
   expect(addDecimals('9007199254740993', '1e-7')).toBe('9007199254740993.0000001')
   expect(addDecimals('9007199254740993', '1e+21')).toBe('1000009007199254740993')
   expect(addDecimals('-1.5E1', '2')).toBe('-13')
@@ -139,6 +139,7 @@ test('however many connections a user has, his writes leave room for those of ot
     }
     return count
   }
-  expect(fill('mallory', 100)).toBe(16_384 + 84) // one more in each connection that came too late
+  // The user's limit, plus one request for each further connection.
+  expect(fill('mallory', 100)).toBe(16_384 + 84)
   expect(fill('ann', 1)).toBe(1024)
 })

@@ -69,7 +69,7 @@ function randomRequest(rng: Rng): string[] {
   return requests[rng.below(requests.length)] ?? ['PING']
 }
 
-/** All at once, cut where the rng say; then all replies. */
+/** Sends all requests without waiting, split into random chunks, and then reads all replies. */
 async function answers(port: number, requests: readonly string[][], rng: Rng): Promise<string[]> {
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')
@@ -110,12 +110,15 @@ describe('pipelines', () => {
     wire.close()
   })
 
-  /** Sends a pipeline, and returns its replies and how many requests had reached the head when one ended. */
+  /**
+   * Sends a pipeline. Returns its replies, and how many writes had reached the head when the first one
+   * finished.
+   */
   async function together(requests: readonly string[][], failure?: Failure) {
     const wire = await RedisWire.open(solo.listener.port)
     const { write } = LocalStore.prototype
     const store = vi.spyOn(LocalStore.prototype, 'write')
-    // No slice of time ends meanwhile.
+    // Freeze the clock, so that no time slice ends during the test.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
     let onWay = 0
     store.mockImplementation(function (this: LocalStore, chain, command, done) {

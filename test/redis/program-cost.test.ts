@@ -1,4 +1,4 @@
-/** What one request may cost all others, however it is put together. */
+/** Tests the limits on how much one request of any shape can delay other requests. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { ProgramState } from '../../chain/programs/programs.ts'
@@ -24,7 +24,10 @@ let wire: RedisWire
 const ask = async (...request: string[]) => wire.ask(...request)
 const times = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat()
 
-/** Takes the requests as arrays, because a call cannot have so many arguments. @returns the last reply. */
+/**
+ * Sends requests, given as arrays because they have too many arguments for a function call. @returns the last
+ * reply.
+ */
 async function askAll(requests: readonly (readonly string[])[]): Promise<string> {
   wire.send(Buffer.concat(requests.map(encodeRequest)))
   for (let i = 1; i < requests.length; i++) await wire.reply()
@@ -108,7 +111,7 @@ test('a command with more arguments or findings than fit on the stack is refused
     stored(rootToBytes({ type: 'list', born, counts: [MANY, 0] })),
     stored(Buffer.from('x')),
   ]
-  // Every page is full of items that match. This is much faster than to store so many.
+  // A fake state in which every page is full of matching items. Storing so many items would be much slower.
   const state: ProgramState = {
     newest: (key) => (key === 'list' ? root : null),
     newestFrom: ({ prefix, limit }) => Array(limit).fill({ key: prefix, ...item }),
@@ -177,7 +180,8 @@ test('slow pages end a walk, unless other replicas run the same program', () => 
 
 test('the replies that the listener itself makes for a transaction have a bound', async () => {
   const long = 'v'.repeat(LIMITS.outputBytesMax)
-  // COMMAND has some 20 KB, which would need thousands of requests and some seconds here.
+  // Fake a huge reply to PING. With the real COMMAND reply of about 20 KB, the test would need thousands of
+  // requests.
   vi.spyOn(COMMANDS.get('ping') as Required<SessionCommand>, 'serve').mockImplementation((_, __, reply) =>
     reply.text(long),
   )

@@ -23,13 +23,16 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** Time passes between two requests. All times to live and idle times in the file are multiples of 20 s. */
+/**
+ * Rounds times to live and idle times, because time passes between requests. All such times in the file are
+ * multiples of 20 s.
+ */
 const settled = (line: string, reply: string): string =>
   /^(TTL|OBJECT IDLETIME) /.test(line)
     ? reply.replace(/(?<=^:)\d+/, (seconds) => String(20 * Math.round(Number(seconds) / 20)))
     : reply
 
-/** The replies to all requests, each under its number and text. */
+/** Returns the replies to all requests, each labelled with the request's number and text. */
 async function answers(port: number, protocol: string): Promise<string[]> {
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')

@@ -1,4 +1,7 @@
-/** No Redis client keeps the others waiting. The clock of these tests is the count of the server's work. */
+/**
+ * No Redis client may keep other clients waiting. The clock in these tests advances only with the server's
+ * work.
+ */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
@@ -70,7 +73,7 @@ test('a refused SUBSCRIBE subscribes to nothing', async () => {
   expect(await wire.ask('PUBSUB', 'NUMSUB', 'news')).toContain(':0\r\n')
 })
 
-/** Makes subscribers of one channel, each of whom takes a millisecond to be told. */
+/** Creates subscribers of one channel. Sending a message to each of them takes a millisecond. */
 function subscribers(count: number) {
   const { scheduler, clock, iterate } = handScheduler()
   const channels = new Channels(() => {}, scheduler)

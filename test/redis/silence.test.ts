@@ -1,4 +1,6 @@
-/** Subscribers of keyspace events and tracking clients hear of every change, or of the gap. */
+/**
+ * Keyspace subscribers and tracking clients must be notified of every change, or learn that they missed some.
+ */
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { MovingCluster, PATIENCE, wordsOf } from '../support/moving-cluster.ts'
 import type { RedisWire } from '../support/redis-wire.ts'
@@ -40,7 +42,7 @@ async function tracker(id: string, kind: 'proxy' | 'cluster', ...mode: string[])
 
 const nextKey = async (wire: RedisWire) => wordsOf(await wire.reply()).at(-1)
 
-/** Advances the listeners' clocks until something has happened. */
+/** Advances the listeners' clocks until `happens` resolves. */
 async function skipUntil(happens: Promise<unknown>, meanwhile = () => {}): Promise<void> {
   let hasHappened = false
   void happens.then(() => {
@@ -145,7 +147,7 @@ test('a feed that is far behind counts as silent, although reads succeed', async
   await cache.ask('GET', 'lagging')
   cluster.node('n3').listeners.proxy.store.changes = () => {}
   const told = cache.reply()
-  // The request that is under way may still bring one page.
+  // The changefeed request in flight may still return one page.
   await skipUntil(told, () => writer.send(Buffer.from('SET other v\r\n')))
   expect(await told).toBe(FLUSH)
 })

@@ -1,4 +1,4 @@
-/** A server that has just started: what clients of Redis Cluster may take for the cluster. */
+/** A server that has just started must not give Redis Cluster clients an incomplete map of the cluster. */
 
 import { expect, test } from 'vitest'
 import { asServerId } from '../../protocol/ids.ts'

@@ -29,7 +29,8 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
   const commands = () => solo.listener.statistics.commands
   await other.set('cached', '1')
   await vi.waitFor(async () => {
-    // It takes a moment until the server follows the changes. Then the second read asks nobody.
+    // The server needs a moment to start following the changes. After that, the second read comes from the
+    // client's cache.
     expect(await client.get('cached')).toBe('1')
     const before = commands()
     expect(await client.get('cached')).toBe('1')
@@ -49,7 +50,9 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
 
 const END = 'user:end'
 
-/** Returns what a client with this kind of tracking is told while another one writes. */
+/**
+ * Returns the invalidations that a client with these tracking options receives while another client writes.
+ */
 async function story(port: number, protocol: string, ...options: string[]): Promise<string[]> {
   const [reader, writer, listener] = [
     await RedisWire.open(port),
@@ -93,7 +96,10 @@ describe('the same messages as from Redis 7', () => {
   })
 })
 
-/** Returns the keys of which a client is told that has sent these requests, when `changed` are set. */
+/**
+ * A client sends these requests, and then the keys `changed` are set. Returns the keys that are invalidated
+ * for the client.
+ */
 async function toldAfter(
   port: number,
   mode: string,
@@ -158,7 +164,7 @@ test('what clients have read takes a bounded memory', async () => {
   const long = 'x'.repeat(4000)
   for (let i = 0; i < 2000; i += 100)
     await reader.ask('MGET', ...Array.from({ length: 100 }, (_, j) => `${i + j}${long}`))
-  // Nobody has written anything.
+  // The oldest key is invalidated without any write, because too many keys are tracked.
   await vi.waitFor(async () => expect(await listener.ask('PING')).toContain('oldest'))
   reader.close()
   listener.close()
@@ -174,7 +180,7 @@ test('the prefixes of a connection and of a user are limited', async () => {
   expect(await ask(first, 1001)).toContain('at most 1000 prefixes')
   expect(await ask(first, 900)).toBe('+OK\r\n')
   expect(await ask(others[0] as RedisWire, 900)).toContain('too many prefixes of this user')
-  // A connection that has ended takes nothing.
+  // After RESET, a connection's prefixes no longer count towards the user's limit.
   await first.ask('RESET')
   expect(await ask(others[1] as RedisWire, 900)).toBe('+OK\r\n')
   for (const wire of [first, ...others]) wire.close()

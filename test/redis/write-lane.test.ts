@@ -11,10 +11,10 @@ const C0 = asChainId('c0')
 const WRITTEN = { type: 'written', version: asSeq(1), number: null } as const
 const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
 
-/** A proxy's lane at n1. The test plays the local head and the native client. */
+/** The write lane of a proxy at n1. The test simulates the local head and the native client. */
 class Rig {
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })
-  /** Whether the local head gives the next writes an entry. */
+  /** Whether the local head appends an entry for the next writes. */
   logs = true
   hasRoom = true
   readonly local = new Map<string, WriteDone>()

@@ -1,6 +1,6 @@
 /**
- * Seeds that once failed. Any later change may give a seed another course, so each bug also has a test of its
- * own. These runs visit the neighbourhood of the bug again.
+ * Seeds that once failed. Any code change may make a seed run differently, so each bug also has a test of its
+ * own. These runs still exercise situations similar to the bug.
  */
 import { describe, expect, test } from 'vitest'
 import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
@@ -8,7 +8,7 @@ import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
 interface Regression {
   readonly run: SimulationOptions
   readonly found: string
-  /** Where it was, and the test that fails without the cure. */
+  /** Where the bug was, and the test that fails without the fix. */
   readonly cured: string
 }
 

@@ -20,7 +20,7 @@ const cluster = await startLocalCluster({ directory, entry, protocol, ...shape }
 const catenary = (...words) =>
   execFileSync(process.execPath, [entry, ...words, '--coordinator', cluster.coordinatorAddresses[0]])
 
-/** The test expects to find this. Each character of a key or value is one byte. */
+/** The data that the test expects to find. Each character of a key or value is one byte. */
 const contents = { strings: {}, hashes: {}, znodes: {} }
 const bytes = (text) => Buffer.from(text, 'latin1')
 
@@ -47,7 +47,8 @@ async function write(round) {
 }
 
 try {
-  // A clean stop brings the first round into the store. A kill leaves the second one in the log.
+  // A clean stop flushes the first round of writes to the store. A kill leaves the second round only in the
+  // log.
   await write('first')
   await cluster.servers[0].stop()
   cluster.servers[0].start()

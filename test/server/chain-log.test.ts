@@ -3,11 +3,11 @@ import { asChainId, asEpoch, asSeq, type ChainId } from '../../protocol/ids.ts'
 import type { ServerWal } from '../../server/ports.ts'
 import { ChainLog } from '../../server/storage/chain-log.ts'
 
-/** A log in memory that says up to where it was cut. */
+/** A log in memory that records up to where it was truncated. */
 class CountingWal implements ServerWal {
   lastPosition = 0
   durablePosition = 0
-  /** Everything below is gone. */
+  /** All records before this position are deleted. */
   cut = 1
 
   append(): number {
@@ -40,14 +40,14 @@ function written(...records: readonly [ChainId, Parameters<ChainLog['append']>[1
   return { wal, log }
 }
 
-/** Seed 64: the last serving member came back, and nothing said that it had ever been one. */
+/** Found by seed 64: the last serving member restarted, and had no record that it had ever been a member. */
 test('that a replica is a member stays in the log until its store says so, whatever other chains have stored', () => {
   const { wal, log } = written([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
 
   log.onStoreFlushed(A, 2, 1)
   expect(wal.cut, 'the record of b is the second').toBeLessThanOrEqual(2)
 
-  log.onStoreFlushed(B, 0, 3) // a batch that was sealed before
+  log.onStoreFlushed(B, 0, 3) // this batch was sealed before the membership changed
   expect(wal.cut).toBeLessThanOrEqual(2)
 
   log.onStoreFlushed(B, 0, 4)

@@ -1,4 +1,7 @@
-/** Native requests share the event loop, also when they run later than they arrive. Work is counted here. */
+/**
+ * Native requests must share the event loop fairly, even if they run later than they arrive. These tests
+ * count work, not time.
+ */
 
 import { expect, onTestFinished, test } from 'vitest'
 import { ANYBODY } from '../../protocol/access.ts'

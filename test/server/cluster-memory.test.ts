@@ -50,7 +50,7 @@ test('a restarted server remembers the options of its cluster and the newest con
 test('configurations of any length replace each other', () => {
   const memory = new ClusterMemory(directory)
   const ranges = (count: number) => Array.from({ length: count }, (_, i) => [2 * i, 2 * i] as const)
-  // Those of up to 49 ranges fit into one sector, and are written in place.
+  // A configuration of up to 49 slot ranges fits into one sector, and is written in place.
   for (const [epoch, count] of [1, 30, 2, 49, 50, 49, 500, 3, 0].entries()) {
     const next = { ...config('c0', epoch + 1), slots: ranges(count) }
     memory.learn(next)

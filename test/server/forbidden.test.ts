@@ -1,4 +1,4 @@
-/** What a user may do at the native listener of a server that asks who he is. */
+/** Tests what a user may do at the native listener of a server that requires authentication. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'

@@ -61,7 +61,7 @@ test('a server without room refuses a chain, says so, and is no spare; with room
   }
 })
 
-/** A file system of its own, of this size; null where this machine does not let us mount one. */
+/** Mounts a file system of this size. Returns null if this machine does not allow mounting. */
 function smallDisk(size: string): string | null {
   const path = mkdtempSync(join(tmpdir(), 'catenary-disk-'))
   try {

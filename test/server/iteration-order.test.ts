@@ -1,4 +1,6 @@
-/** The order of what a data server does at the end of an iteration: durability rests on it. */
+/**
+ * Tests the order of a data server's actions at the end of an iteration. Durability depends on this order.
+ */
 
 import { expect, test } from 'vitest'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -16,7 +18,10 @@ const unexpected = (error: unknown) => {
   throw error
 }
 
-/** What the head of two does in the iteration in which it links, is given a write, and sends it on. */
+/**
+ * Returns the actions of the head of a two-member chain, in the iteration in which it connects, receives a
+ * write and forwards it.
+ */
 async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
   const did: string[] = []
   const ends: (() => void)[] = []

@@ -12,7 +12,10 @@ import type { ReplicationProtocol } from '../../server/hosting/replica-host.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { portsWithoutDisk } from '../support/solo-server.ts'
 
-/** A set of keys that only grows. Any member takes a put, and tells the others. Nothing is ordered. */
+/**
+ * A toy protocol for a grow-only set. Any member accepts a put and sends it to the other members, in no
+ * defined order.
+ */
 class GrowingSet extends BaseHost<string> {
   config: ChainConfig | null = null
   readonly held = null

@@ -8,7 +8,7 @@ import { CLUSTER } from '../support/cluster-options.ts'
 
 const TIMEOUT_MS = 6000
 
-/** A session whose writes commit at once, and a clock that the test moves. */
+/** Renews a lease over a session whose writes commit at once, with a clock that the test advances. */
 async function leases(
   touchLagMs: number,
   lastZxid = 1,
@@ -78,7 +78,8 @@ test('a lease runs from the last committed renewal, whose coming our leader has 
 })
 
 test('with Apache ZooKeeper it runs from the newest renewal that was a tick old when the last one was sent', async () => {
-  // The opening of the session counts at once; so the first lease shrinks until a renewal is a tick old.
+  // The first lease starts when the session is opened. Its remaining time shrinks until a renewal is one tick
+  // old.
   expect(await leases(1500)).toEqual({
     renewEveryMs: 1000,
     lefts: [5400, 4400, 3400, 3400, 3400, 3400],

@@ -25,7 +25,7 @@ const put = (servers: MemoryServers, key: string, value: Uint8Array) =>
   })
 
 const MIB = 1024 * 1024
-/** All sizes of the real servers, 64 times smaller. */
+/** All size limits are 64 times smaller than in real servers. */
 const SCALE = 64
 
 test('24 chains of three servers take three of the largest values each', async () => {
@@ -44,7 +44,7 @@ test('24 chains of three servers take three of the largest values each', async (
     },
   })
   const value = new Uint8Array(8_000_000 / SCALE) // two of them fit into the window of a chain
-  await put(servers, 'first', new Uint8Array(1)) // the links are there
+  await put(servers, 'first', new Uint8Array(1)) // this write opens the links
   const keys = Array.from({ length: 400 }, (_, i) => `key-${i}`)
   const results = await Promise.all(keys.map((key) => put(servers, key, value)))
   expect(new Set(results)).toEqual(new Set(['written']))

@@ -3,7 +3,10 @@ import { connect } from '../../client/index.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { startSoloServer } from '../support/solo-server.ts'
 
-/** The map waited for the end of an iteration that only a replica began. */
+/**
+ * Regression test: the reply with the map waited for the end of an iteration, but only replicas started
+ * iterations.
+ */
 test('a server that has no replica yet tells clients who has', async () => {
   const cluster = 'no-replica'
   const solo = await startSoloServer({ native: { cluster, onProtocolError: () => {} }, chains: 0 })

@@ -1,4 +1,4 @@
-/** What a data server takes from those who speak to another cluster than its own. */
+/** Tests what a data server accepts from peers that address a different cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
@@ -42,7 +42,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
     'theirs',
   )
   await new Promise<void>((resolve) => {
-    // The peer dials in the name of a server that this one knows.
+    // The peer connects under the name of a server that this server knows.
     const peer = openTcpDial({
       self: 'n2',
       cluster,

@@ -43,7 +43,7 @@ test('the head tells of each configuration once a write has committed in it: who
   const [before, after] = [config(3, 'n1 n2 n3'), config(4, 'n1 n3 n4')]
   look(1000, before, 10, 9)
   look(1010, before, 10, 10)
-  expect(told).toHaveLength(1) // the first that it has seen
+  expect(told).toHaveLength(1) // only the initial configuration is reported
   look(1100, before, 12, 10) // two writes, and n2 dies
   look(3000, before, 13, 10)
   stories.heardWhy(after, 'the session of n2 has expired')

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { handScheduler } from '../support/scheduler.ts'
 
-/** A scheduler with connections whose pieces take a given time, and are noted by name. */
+/**
+ * Creates a scheduler with fake connections. Each piece of work takes a given time, and is recorded by its
+ * connection's name.
+ */
 function rig() {
   const { scheduler, clock, iterate } = handScheduler()
   const ran: string[] = []
@@ -57,10 +60,10 @@ test('connections get equal time, whatever their pieces cost', () => {
   const { connection, nextIteration } = rig()
   connection('long', 50).send(1000)
   connection('short', 1).send(100_000)
-  for (let i = 0; i < 10; i++) nextIteration() // the second one has come later
+  for (let i = 0; i < 10; i++) nextIteration() // warm up, because the second connection started later
   const ran = Array.from({ length: 200 }, nextIteration).flat()
   const count = (name: string) => ran.filter((each) => each === name).length
-  // One may be ahead by a piece, and the other by its credit.
+  // One connection may be ahead by one piece of work, and the other by its saved credit.
   expect(Math.abs(50 * count('long') - count('short'))).toBeLessThanOrEqual(60)
 })
 

@@ -1,4 +1,6 @@
-/** A user who does not return delegations cannot hold up the writes of a chain again and again. */
+/**
+ * A user who never returns delegations (rights to cache a key) must not block a chain's writes repeatedly.
+ */
 
 import { expect, onTestFinished, test } from 'vitest'
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'

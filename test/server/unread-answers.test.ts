@@ -1,4 +1,4 @@
-/** A client that asks for more than its connection may queue gets all of it, one part after the other. */
+/** A client that requests more data than its connection may queue still gets all of it, in parts. */
 import { expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { startSoloServer } from '../support/solo-server.ts'

@@ -1,4 +1,4 @@
-/** A message of another server that this one cannot read, and an entry of its own log. */
+/** Tests a server that cannot decode a message from another server, or an entry of its own log. */
 import { afterEach, expect, test } from 'vitest'
 import { ANYBODY } from '../../protocol/access.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -25,7 +25,7 @@ const entry = (seq: number): Entry => ({
   sessions: null,
 })
 
-/** Puts a time into the last entry that no reader takes. */
+/** Corrupts the last entry by writing an invalid time into it. */
 function spoiled(bytes: Uint8Array): Uint8Array {
   const at = Buffer.from(bytes).lastIndexOf(Buffer.from(rawTime(EXPIRES_AT)))
   const copy = Buffer.from(bytes)
@@ -53,7 +53,7 @@ test('a server that cannot read its predecessor says of which chain and which en
   const status = server.status()
   expect(status.replicas[0]?.unreadable?.seq).toBe(2)
   expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
-  // Whoever is no server of this cluster cannot make it say so.
+  // A sender that is not a server of this cluster cannot change this status.
   expect(() => server.incoming.onPayload('unknown', payload, ANYBODY)).toThrow(FrameError)
   expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })

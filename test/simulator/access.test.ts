@@ -31,7 +31,7 @@ function keepDoing(
   )
 }
 
-/** Ann may do everything with her own znodes, at every member, whatever connection she uses. */
+/** Runs the user ann. All her requests for her own znodes must succeed, on every member and connection. */
 function beAnn(session: Session, rng: Rng, wrongs: Wrongs): void {
   let count = 0
   const act = (client: CoordinatorClient): Promise<unknown> => {
@@ -60,7 +60,7 @@ function beBob(session: Session, rng: Rng, wrongs: Wrongs): void {
   keepDoing(session, act)
 }
 
-/** Fills a quota, and creates znodes that end by themselves. */
+/** Fills a quota, and creates znodes that are deleted automatically. */
 function beAnybody(session: Session, rng: Rng): void {
   let count = 0
   keepDoing(session, (client) => {
@@ -140,7 +140,7 @@ test.each([1, 2, 3])('ACLs, quotas and lifetimes hold whatever happens: seed %i'
     })
   }
   for (const { process } of [ann, bob, ...others]) process.crash('done')
-  await world.seconds(12) // sessions expire, and lifetimes end
+  await world.seconds(12) // sessions and TTLs expire
 
   expect(world.bugs).toEqual([])
   expect(wrongs).toEqual([])
@@ -150,7 +150,7 @@ test.each([1, 2, 3])('ACLs, quotas and lifetimes hold whatever happens: seed %i'
   if (tree === undefined) throw new Error('no members')
   for (const other of trees) expect(snapshotTree(other)).toEqual(snapshotTree(tree))
   expect(below(tree, '/ann/').length).toBeGreaterThan(0)
-  // A container that was never used lives for another five minutes.
+  // A container that never had a child is kept for another five minutes.
   const left = [...below(tree, '/box-'), ...below(tree, '/ttl-')]
   expect(left.filter((path) => tree.nodes.get(path)?.createCount !== 0 || path.startsWith('/ttl-'))).toEqual(
     [],

@@ -122,7 +122,7 @@ class World {
     this.look(name)
   }
 
-  /** A chain of three that has committed one entry everywhere. */
+  /** Creates a chain of three in which every member has committed one entry. */
   static whole(options: ObserverOptions = {}): World {
     const world = new World(options)
     world.adopt(world.publish(config(1, 'n1 n2 n3')), 'n1', 'n2', 'n3')
@@ -254,7 +254,7 @@ describe('one chain, over all replicas and all time', () => {
     world.adopt(two, 'n2')
     world.at('n2').serving = true
     world.look('n2')
-    // n1 is cut off, and still believes that it is alone.
+    // n1 is cut off, and still believes that it is the only member.
     world.hold('n1', entry(2))
     expect(() => world.commit('n1')).toThrow(/UpdatePropagation.*n1.*commits 2 of epoch 1, which n2 lacks/)
   })

@@ -20,7 +20,7 @@ async function begun(seed: number, shape: Partial<ClusterShape> = {}, slotsStay 
   return cluster
 }
 
-/** A watch by a client of the cluster, and what it was shown. */
+/** Starts a watch on a client of the cluster, and records the changes that it receives. */
 function watcher(
   cluster: SimCluster,
   options: { prefix?: string; fromSeq?: number; snapshot?: boolean; chains?: readonly ChainId[] } = {},
@@ -97,7 +97,8 @@ test.each([21, 22, 23])(
     expect(all.state.error).toBeNull()
     expect(all.shown.length).toBeGreaterThan(100)
     expect(all.shown.map(text)).toEqual(committedWrites(cluster))
-    // A watch that begins in the middle shows the same from there on, including the entry at that position.
+    // A watch that begins at a later position receives the same changes from there on, including the entry at
+    // that position.
     const from = all.shown[Math.floor(all.shown.length / 2)]?.seq ?? 1
     const rest = watcher(cluster, { fromSeq: from })
     await cluster.seconds(5)
@@ -117,7 +118,7 @@ test('a snapshot, then what changes: together they are the state at any time', a
   const seen = new Map<string, string>()
   const seqs = new Map<string, number>()
   for (const change of shown) {
-    expect(change.seq).toBeGreaterThan(seqs.get(change.key) ?? 0) // none comes twice or out of order
+    expect(change.seq).toBeGreaterThan(seqs.get(change.key) ?? 0) // no change arrives twice or out of order
     seqs.set(change.key, change.seq)
     if (change.value === null) seen.delete(change.key)
     else seen.set(change.key, text(change))

@@ -11,7 +11,7 @@ const PACE_MS = 30
 const EVENT_US = 10_000
 const PEACE: HarshModel = { lose: 0, duplicate: 0, late: 0, lateUs: 0 }
 
-/** What clients were told about their writes. */
+/** The answers that clients received for their writes. */
 interface Outcomes {
   readonly acknowledged: Set<string>
   /** Writes that were sent and not definitely refused. */
@@ -19,10 +19,10 @@ interface Outcomes {
 }
 
 /**
- * Faults happen for this long, and then everything is healed. All the while clients create znodes, each under
- * a name of its own.
+ * Injects faults for a given time, and then heals everything. Meanwhile clients create znodes with unique
+ * names.
  *
- * @throws the ensemble does not recover, or has lost, invented or reordered something.
+ * @throws if the ensemble does not recover, or has lost, invented or reordered a write.
  */
 export async function chaos(options: {
   readonly seed: number
@@ -30,13 +30,13 @@ export async function chaos(options: {
   readonly coordinator?: Partial<SimCoordinatorOptions>
   /** Number of additional coordinators. Members are added, removed and replaced all the time. */
   readonly spares?: number
-  /** The harsh network, until the faults end. */
+  /** The model of a bad network, which applies until the faults end. */
   readonly harsh?: HarshModel
   readonly verbose?: boolean
 }): Promise<{
   readonly hash: string
   readonly acknowledged: number
-  /** Number of configurations that were in a log. */
+  /** Number of configurations that appeared in any member's log. */
   readonly changes: number
   readonly world: Ensemble
 }> {
@@ -61,7 +61,7 @@ export async function chaos(options: {
   if (options.spares) keepChanging(world, change)
   const rng = world.rng.fork('faults')
   const untilUs = seconds * 1_000_000
-  const calm = options.spares ? 6 : 1 // a change needs a while without faults
+  const calm = options.spares ? 6 : 1 // a membership change needs some time without faults
   while (world.scheduler.nowUs < untilUs) {
     await observer.run(world.scheduler.nowUs + calm * rng.scale(EVENT_US, 100 * EVENT_US))
     disturb(world, rng)
@@ -177,7 +177,9 @@ function heal(world: Ensemble): void {
   }
 }
 
-/** Counts configurations, and checks how each follows the one before. The ensemble itself checks the rest. */
+/**
+ * Counts configurations, and checks each against the previous one. `Ensemble` checks the other invariants.
+ */
 class Observer {
   readonly #world: Ensemble
   readonly #configurations = new Set<string>()
@@ -200,7 +202,7 @@ class Observer {
     if (bug !== undefined) throw new Error(`bug in ${bug.process}`, { cause: bug.error })
   }
 
-  /** No two configurations in a row differ by more than one voter (Raft thesis §4.1). */
+  /** Checks that consecutive configurations differ by at most one voter (Raft thesis §4.1). */
   #note({ memberships }: Raft): void {
     const newest = memberships.at(-1)
     if (newest === undefined) return

@@ -17,7 +17,7 @@ const createMany = (session: Session, prefix: string, count: number) =>
 const pathsAt = (world: Ensemble, name: string) =>
   [...(world.at(name).member?.tree.nodes.keys() ?? [])].sort()
 
-/** All three members are up, and hold the same tree. */
+/** Waits until all three members are up and have the same tree. */
 async function agreed(world: Ensemble): Promise<readonly string[]> {
   const isAgreed = () => {
     const [first, ...others] = world.members.map((name) => world.at(name).member?.applied.lastIndex ?? -1)

@@ -9,11 +9,11 @@ import { World } from '../../sim/kernel/world.ts'
 import { RaftObserver } from '../../sim/observer/raft-observer.ts'
 
 interface EnsembleOptions extends Partial<SimCoordinatorOptions> {
-  /** Default: 3. */
+  /** Number of members. Default: 3. */
   readonly size?: number
   /** Further coordinators that run, and wait until they are added. */
   readonly spares?: number
-  /** True: `lines` are filled. Default: false. */
+  /** Whether to record the trace in `lines`. Default: false. */
   readonly verbose?: boolean
 }
 
@@ -21,7 +21,7 @@ const namesOf = (from: number, count: number) =>
   Array.from({ length: count }, (_, n) => `coordinator-${from + n}`)
 
 /**
- * Simulated coordinators, others that may join them, and real sessions with them. Raft's five properties are
+ * Simulated coordinators, spare ones that may join, and real client sessions. Raft's five properties are
  * checked after each step.
  */
 export class Ensemble extends World {
@@ -81,7 +81,7 @@ export class Ensemble extends World {
     return [...this.coordinators.values()].flatMap(({ member }) => member?.tree ?? [])
   }
 
-  /** Runs until this holds, for at most a virtual minute. */
+  /** Runs until the condition holds, for at most one simulated minute. */
   async must(what: string, holds: () => boolean): Promise<void> {
     await this.scheduler.runUntil(this.scheduler.nowUs + 60e6, holds)
     if (!holds()) throw new Error(`in vain: ${what}`)
@@ -121,7 +121,7 @@ export class Ensemble extends World {
   }
 }
 
-/** A client that a test asks one thing after the other. */
+/** A client through which a test makes one request at a time. */
 export class Session {
   readonly process: SimProcess
   readonly client: CoordinatorClient
@@ -133,7 +133,7 @@ export class Session {
     this.client = client
   }
 
-  /** Begins this a moment from now, in the client's process. `told` is called at its end. */
+  /** Starts `work` in the client's process a moment from now. `told` gets its result or error. */
   begin<T>(work: () => Promise<T>, told: (end: { value: T } | { error: unknown }) => void): void {
     this.#world.scheduler.after(0, () =>
       this.process.run(() => {
@@ -146,7 +146,7 @@ export class Session {
     )
   }
 
-  /** Does this in the client's process, and waits for its end. */
+  /** Runs `work` in the client's process, and waits for its result. */
   async ask<T>(work: (client: CoordinatorClient) => Promise<T>): Promise<T> {
     const ends: ({ value: T } | { error: unknown })[] = []
     this.begin(

@@ -37,7 +37,8 @@ describe('what a seed draws', () => {
   test('about half of the kinds are off, each one sometimes', () => {
     for (const kind of DEFAULT_KINDS) {
       const on = plans.filter(({ kinds }) => kinds.includes(kind)).length
-      // A run that loses the coordinators' tree judges nothing else of it.
+      // Faults that lose the coordinators' tree are rarer, because such a run skips the other checks of the
+      // tree.
       const [least, most] = LOSSES_OF_THE_TREE.includes(kind) ? [5, 40] : [90, 210]
       expect(on).toBeGreaterThan(least)
       expect(on).toBeLessThan(most)

@@ -34,7 +34,7 @@ function world(iterationUs?: number) {
   return { scheduler, kernel, network, bugs, make }
 }
 
-/** A node that records what it hears. */
+/** Creates a node that records what it receives. */
 function node(w: ReturnType<typeof world>, name: string) {
   const process = w.make(name)
   const heard: string[] = []

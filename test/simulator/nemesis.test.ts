@@ -13,7 +13,7 @@ const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 const SERVERS = ['n1', 'n2', 'n3', 'n4']
 const CHAINS = ['c0']
 
-/** A cluster that serves, on which the plan has just begun. */
+/** Starts a cluster, waits until it serves, and starts the fault plan. */
 async function struck(plan: FaultPlan) {
   const faults: string[] = []
   const cluster = new SimCluster({
@@ -31,7 +31,7 @@ async function struck(plan: FaultPlan) {
   return { cluster, nemesis, faults }
 }
 
-/** The first faults that a seed draws of one kind, one every two seconds. */
+/** Builds a plan from the first faults of one kind that a seed draws, one every two seconds. */
 function planOf(kind: FaultKind, seed = 4): FaultPlan {
   const plan = drawFaults(new Rng(seed).fork('faults'), {
     seed,

@@ -3,7 +3,10 @@ import { LAN } from '../../sim/kernel/network-model.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { World } from '../../sim/kernel/world.ts'
 
-/** Each message is a number of bytes. A card sends ten a microsecond, and a receiver needs 7 us for any. */
+/**
+ * Each message is just its size in bytes. A network card sends ten bytes a microsecond, and receiving any
+ * message takes 7 us of CPU time.
+ */
 const prices = { cardUs: (bytes: unknown) => Number(bytes) / 10, cpuUs: () => 7 }
 
 function machine(iterationUs = 0) {

@@ -14,7 +14,7 @@ const entry = (index: number, term: number, command = `${index} of ${term}`): Lo
 })
 const log = (...terms: number[]) => terms.map((term, i) => entry(i + 1, term))
 
-/** A member as its disk brought it back, with changes by hand. */
+/** Creates a member as restored from its disk. The tests then change its state by hand. */
 function member(self: string, term: number, entries: readonly LogEntry[]): Raft {
   return createRaft({
     self: asMemberId(self),
@@ -42,7 +42,7 @@ function lead(raft: Raft, term: number = raft.term): void {
   }
 }
 
-/** Three members with these logs in this term, after a first look. */
+/** Creates three members with these logs in this term. The observer has checked them once. */
 function world(term: number, ...logs: (readonly LogEntry[])[]) {
   const rafts = MEMBERS.map((name, i) => member(name, term, logs[i] ?? []))
   const coordinators = MEMBERS.map((name, i) => ({
@@ -95,7 +95,8 @@ describe('Raft’s properties, over all members and all time', () => {
 
   test('accepts a leader that lacks what a later term committed (Raft §5.4.2)', () => {
     const { look, at, committed } = world(2, log(2), log(2), [])
-    // The entry of term 3 is at one member only. Then an older entry is committed with one of term 4.
+    // Only one member has the entry of term 3. Then an older entry is committed together with an entry of
+    // term 4.
     at(2).log.append([entry(1, 3)])
     lead(at(2), 3)
     look(2)

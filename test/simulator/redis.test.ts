@@ -13,7 +13,7 @@ import { host } from '../support/program-host.ts'
 
 const SHORT = { redis: true, faultSeconds: 3, servers: 3, faults: ['slot-moves', 'crash'] } as const
 
-/** Commands that clients send in their own course of work, and not from a template. */
+/** Commands that the simulated clients send from their own code, and not from a template. */
 const OF_ROLES = {
   'key-client.ts': 'hello select multi exec discard watch quit reset',
   'scan-client.ts': 'scan keys dbsize flushdb flushall',

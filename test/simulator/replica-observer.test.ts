@@ -20,7 +20,7 @@ const config = (names: string, epoch = 1): ChainConfig => ({
   slots: [[0, 16_383]],
 })
 
-/** n2 is the tail of two members, and this is known of its chain. */
+/** Sets up n2 as the tail of a two-member chain, and the facts that the observer knows about that chain. */
 function world() {
   const replica = createReplica({
     chain: CHAIN,

@@ -1,4 +1,4 @@
-/** An idle server ticks less often, and nobody who waits for a tick may notice that. */
+/** An idle server ticks less often. This must not delay any work that waits for a tick. */
 
 import { expect, test } from 'vitest'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'

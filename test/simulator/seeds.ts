@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../sim/simulate.ts'
 
-/** Runs these seeds. For each that fails it says how to run it again. */
+/** Runs these seeds, and prints how to repeat each one that fails. */
 export function seedsAreWell(from: number, to: number): void {
   const BLOCK = 10
   for (let first = from; first <= to; first += BLOCK) {

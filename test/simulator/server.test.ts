@@ -14,7 +14,7 @@ async function expectWhole(cluster: SimCluster): Promise<void> {
   expect(await cluster.until(() => cluster.isWhole)).toBe(true)
 }
 
-/** No observer objects, and what clients saw can be explained. */
+/** Checks that no observer reported a violation, and that the clients' history passes the checker. */
 async function expectWell(cluster: SimCluster): Promise<void> {
   await finish(cluster)
   checkStore(cluster)

@@ -26,7 +26,7 @@ const stat = (mzxid: number) => ({
   pzxid: 1,
 })
 
-/** A client and a member that send what the test says, with an observer between them. */
+/** A scripted client and member, with an observer that checks the messages between them. */
 class Story {
   readonly changes: Record<string, number[]> = {}
   committed = 0

@@ -26,7 +26,7 @@ function watcher(world: Ensemble, transcript: WatchTranscript): Session {
   return new Session(world, process, client)
 }
 
-/** Does one thing after the other, whatever the answers are. */
+/** Runs `thing` in a loop, and ignores its results and errors. */
 function keepDoing(session: Session, thing: (client: CoordinatorClient) => Promise<unknown>): void {
   session.begin(
     () => thing(session.client),
@@ -41,7 +41,7 @@ function write(client: CoordinatorClient, rng: Rng): Promise<unknown> {
   return draw === 2 ? client.setData(path, 'y') : client.delete(path)
 }
 
-/** Breaks the watcher's connection, and sometimes its member is down afterwards. */
+/** Breaks the watcher's connection, and sometimes also takes its member down. */
 function disturb(world: Ensemble, rng: Rng): void {
   const name = rng.pick(world.members)
   const process = world.processOf(name)
@@ -61,7 +61,7 @@ function disturb(world: Ensemble, rng: Rng): void {
   })
 }
 
-/** All changes in the log from its beginning: nothing was compacted. */
+/** Returns all changes in the leader's log. The log is complete, because it was never compacted. */
 function changesIn(world: Ensemble, leader: string): CommittedChange[] {
   const { member } = world.at(leader)
   if (member === null) throw new Error('gone')

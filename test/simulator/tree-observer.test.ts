@@ -14,8 +14,8 @@ const OWNER: Owner = { member: 1, connection: 1 }
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 
 /**
- * Reads `n1 n2* n3-`, where `*` means not serving yet, `-` leaving, and `/2` another incarnation than the
- * first.
+ * Parses `n1 n2* n3-`. `*` marks a member that does not serve yet, `-` one that is leaving, and `/2`
+ * incarnation 2.
  */
 function config(epoch: number, members: string): ChainConfig {
   return {
@@ -136,7 +136,7 @@ describe('the committed tree', () => {
       log.commitAs({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
     }
     write(4)
-    write(4) // copies have no effect, and neither has anything behind a gap
+    write(4) // a duplicate has no effect, nor has a write after a gap
     write(6)
     resume(OWNER.connection + 1)
     write(5)

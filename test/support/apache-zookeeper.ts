@@ -1,4 +1,4 @@
-/** Debian's Apache ZooKeeper as the ensemble of a test: three small virtual machines. */
+/** Runs Debian's Apache ZooKeeper as a test's ensemble, in three small JVMs. */
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -11,14 +11,14 @@ const SMALL_HEAP = ['-Xms16m', '-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtL
 interface ApacheZooKeeper {
   readonly addresses: readonly string[]
   readonly tickMs: number
-  /** Place in `addresses`. */
+  /** Returns the leader's index in `addresses`. */
   leader(): Promise<number>
   kill(place: number): Promise<void>
   restart(place: number): Promise<void>
   signal(place: number, signal: NodeJS.Signals): void
 }
 
-/** @throws with advice where it is not installed. */
+/** @throws with installation advice if Apache ZooKeeper is not installed. */
 export async function withApacheZooKeeper(
   { tickMs }: { readonly tickMs: number },
   story: (zookeeper: ApacheZooKeeper) => Promise<void>,

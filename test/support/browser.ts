@@ -4,9 +4,14 @@ import { type Browser, chromium } from 'playwright-core'
 
 const ADVICE = 'chromium is not installed; run scripts/install-test-servers.sh'
 
-/** Chromium loads two pages for the address bar of every window, which cost more than most of ours. */
+/**
+ * Features to turn off. They load two hidden pages for each window's address bar, which cost more than most
+ * of our pages.
+ */
 const ADDRESS_BAR = ['WebUIOmniboxPopup', 'WebUIOmniboxAimPopup']
-/** Playwright turns these off, too. Chromium heeds only the last list, so ours has to repeat them. */
+/**
+ * Playwright also turns these features off. Chromium uses only the last such list, so ours must repeat them.
+ */
 const DISTURBING = [
   'AimEnabled',
   'AvoidCorsURLLoaderRestartOnRedirect',
@@ -22,10 +27,13 @@ const DISTURBING = [
   'PreconnectToSearch',
   'ThirdPartyStoragePartitioning',
 ]
-/** Every page has a context of its own, so a process that was started ahead for another one is wasted. */
+/** Turns off Chromium's spare process. It would be wasted, because every page has its own context. */
 const SPARE_PROCESS = 'SpareRendererForSitePerProcess'
 
-/** Debian's own browser. Its sandbox cannot be had by root, and the page under test is our own. */
+/**
+ * Starts Debian's Chromium without its sandbox. The sandbox does not work for root, and the tested page is
+ * our own.
+ */
 export function startBrowser(): Promise<Browser> {
   const asRoot = process.getuid?.() === 0
   return chromium.launch({
@@ -48,7 +56,7 @@ function chromiumPath(): string {
       accessSync(path, constants.X_OK)
       return path
     } catch {
-      // not in this one
+      // not in this directory
     }
   }
   throw new Error(ADVICE)

@@ -1,4 +1,4 @@
-/** Certificates for tests, made by openssl: a CA of this file's own, and whom it signs. */
+/** Creates test certificates with openssl: a private CA, and certificates that it signs. */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,7 +14,7 @@ const NAMES = 'subjectAltName=IP:127.0.0.1,DNS:localhost'
 
 export class CertificateAuthority {
   readonly directory = mkdtempSync(join(tmpdir(), 'catenary-ca-'))
-  /** Paths. */
+  /** The paths of the CA's files. */
   readonly cert = join(this.directory, 'ca.pem')
   readonly #key = join(this.directory, 'ca.key')
 
@@ -39,8 +39,10 @@ export class CertificateAuthority {
   }
 
   /**
-   * @param subject - such as `/OU=member/CN=n1`. @param options.days - below zero: it has expired. @returns
-   * paths.
+   * Creates a certificate that this CA has signed.
+   * @param subject - such as `/OU=member/CN=n1`.
+   * @param options.days - how long it is valid. A negative number gives an expired certificate.
+   * @returns the paths of its files.
    */
   sign(subject: string, { days = 2, names = NAMES }: { days?: number; names?: string } = {}): Certificate {
     const base = join(this.directory, subject.replace(/[^a-z0-9]/gi, '-') + days)

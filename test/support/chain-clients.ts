@@ -33,10 +33,10 @@ import { type ChainServer, type ChainWorld, Violation, type Watcher } from './ch
 interface WriteOp {
   readonly client: Client
   readonly command: WriteCommand
-  /** Null: without a session, and so never tried again. */
+  /** The request number, or null for a write without a session, which is never retried. */
   readonly number: number | null
   readonly session: SessionId | null
-  /** Entries that a head gave it; at most one of them may commit. */
+  /** The entries that heads created for this write. At most one of them may commit. */
   readonly entries: Entry[]
   refused: boolean
   done: boolean
@@ -46,9 +46,9 @@ interface ReadOp {
   readonly client: Client
   readonly command: ReadCommand
   readonly options: ReadOptions
-  /** Every operation that ended before this read began rests on a point up to here. */
+  /** The highest seq of any write or strong read that had finished when this read began. */
   readonly floor: number
-  /** What the client had seen of each key when it asked, by weak reads. */
+  /** The version of each key that the client's weak reads had returned when this read began. */
   readonly seen: ReadonlyMap<Key, number>
 }
 
@@ -58,7 +58,7 @@ interface Client {
   nextNumber: number
   readonly pending: WriteOp[]
   token: number
-  /** Newest write of each key that weak reads showed. */
+  /** The newest version of each key that the client's weak reads have returned. */
   readonly seen: Map<Key, number>
 }
 
@@ -80,7 +80,7 @@ export class Clients implements Watcher {
   readonly #clients: Client[]
   readonly #reads = new Map<RequestId, ReadOp>()
   readonly #writes = new Map<RequestId, WriteOp>()
-  /** What the head evaluated, by entry. */
+  /** For each entry, the command that the head evaluated and the time that it used. */
   readonly #commands = new Map<Entry, { command: WriteCommand; wallMs: number }>()
   readonly #opOf = new Map<WriteCommand, WriteOp>()
   readonly #results: WriteResult[] = []
@@ -108,9 +108,9 @@ export class Clients implements Watcher {
     return waiting
   }
 
-  // What clients do.
+  // ---- requests of clients ----
 
-  /** A new request of some client, as an event for some server. */
+  /** Generates a new request of a random client, as an event for any server. */
   request(options: { weak: boolean }): ReplicaEvent {
     const client = this.#rng.pick(this.#clients)
     if (client.session === null && !client.opening) {
@@ -133,7 +133,7 @@ export class Clients implements Watcher {
     )
   }
 
-  /** Some write that has not been answered, once more. Null where there is none. */
+  /** Retries a random unanswered write. Returns null if there is none. */
   retry(): ReplicaEvent | null {
     const pending = this.#clients.flatMap((client) => client.pending)
     if (pending.length === 0) return null
@@ -275,7 +275,7 @@ export class Clients implements Watcher {
     return this.#rng.pick<Condition>([{ type: 'absent' }, { type: 'present' }, { type: 'version', version }])
   }
 
-  // What they get, and what it is worth.
+  // ---- checks of the answers ----
 
   onAppended(entry: Entry, command: WriteCommand, wallMs: number): void {
     this.#commands.set(entry, { command, wallMs })
@@ -318,7 +318,10 @@ export class Clients implements Watcher {
     })
   }
 
-  /** The entry is what one store with one copy would have made of its command, and no request has two. */
+  /**
+   * Checks that an entry equals the sequential model's result for its command, and that no request has two
+   * entries.
+   */
   #checkOutcome(entry: Entry): void {
     const evaluated = this.#commands.get(entry)
     if (entry.origin !== null) {
@@ -328,7 +331,7 @@ export class Clients implements Watcher {
       this.#origins.set(name, entry.seq)
     }
     if (evaluated === undefined) {
-      // The head's own: what has expired is deleted.
+      // An entry that the head created itself. It may only delete expired keys.
       for (const { key, value } of entry.writes) {
         if (value !== null || this.committed.stateAt(key, entry.seq)?.expiresAtWallMs === 0)
           throw new Violation(`entry ${entry.seq} changes ${key} on nobody's behalf`)
@@ -369,7 +372,7 @@ export class Clients implements Watcher {
     if (result.type === 'failure') {
       if (op.number === null && ERRORS[result.code].outcome === 'definite') op.refused = true
       if (result.code === 'SESSION_EXPIRED' || result.code === 'BAD_ARGUMENT') {
-        // Only a late copy of a request that was answered may hear this.
+        // Only a late duplicate of an answered request may get this error.
         if (!op.done)
           throw new Violation(`request ${op.session}/${op.number}: ${result.code} ${result.message}`)
       }
@@ -384,7 +387,7 @@ export class Clients implements Watcher {
     this.stats.acknowledged++
     this.#floor = Math.max(this.#floor, entry.seq)
     client.token = Math.max(client.token, entry.seq)
-    // Half of the answers never reach the client; the chain cannot know.
+    // Lose some answers on their way to the client. The chain cannot notice this.
     if (op.number !== null && this.#rng.chance(0.3)) return
     op.done = true
     if (op.command.type === 'open-session' && result.type === 'written')
@@ -405,7 +408,8 @@ export class Clients implements Watcher {
     const what = () =>
       `${op.options.consistency.type} ${op.command.type} at ${server.id} (began at ${op.floor}, committed ${this.committed.length}): ${show(result)}`
     if (result.committed) {
-      // Atomic: all of it is what the store held at one point, and for a strong read none before it began.
+      // A read is atomic: all its values come from one state. For a strong read, that state is not older than
+      // the read's start.
       const first = strong ? op.floor : result.at
       const last = strong ? this.committed.length : result.at
       let point = first
@@ -438,7 +442,10 @@ export class Clients implements Watcher {
     )
   }
 
-  /** The session token: what a client has seen of a key does not go back, unless it was never committed. */
+  /**
+   * Checks monotonic reads: a client never sees an older version of a key than before, unless the version
+   * that it saw was never committed.
+   */
   #checkMonotone(
     server: ChainServer,
     op: ReadOp,
@@ -449,7 +456,7 @@ export class Clients implements Watcher {
     keys.forEach((key, i) => {
       const log = server.replica?.log
       const value = values[i] ?? null
-      // An absent key has no version: the newest tombstone that this replica can mean.
+      // An absent key has no version, so assume the newest tombstone that this replica has.
       const dirty = log?.dirtyVersions(key)?.findLast(({ write }) => write.value === null)?.seq
       const commit = log?.commit.seq ?? 0
       const clean = this.committed.writtenAt(key, commit)
@@ -457,7 +464,7 @@ export class Clients implements Watcher {
       const seen = op.seen.get(key) ?? 0
       if (shown < seen && this.committed.writtenAt(key, seen) === seen)
         throw new Violation(`a client that saw ${key} at ${seen} is shown ${shown}: ${what()}`)
-      // And the oldest that it can mean is what the client has seen for certain.
+      // For later reads, remember only the oldest version that this answer can stand for.
       const certain = value?.version ?? (this.committed.stateAt(key, commit) === null ? clean : shown)
       op.client.seen.set(key, Math.max(op.client.seen.get(key) ?? 0, certain))
     })

@@ -2,7 +2,7 @@ import { type ChainConfig, type Member, servingMembers } from '../../protocol/ch
 import { asEpoch } from '../../protocol/ids.ts'
 import type { ChainWorld } from './chain-world.ts'
 
-/** A configuration that the manager may write next, and what it is called. */
+/** A configuration that the manager may write next, with the name of the change. */
 export interface Change {
   readonly name: string
   readonly apply: () => void

@@ -17,7 +17,7 @@ interface WalkOptions extends Pick<WorldOptions, 'core' | 'siblings'> {
 interface WalkResult {
   readonly world: ChainWorld
   readonly clients: Clients
-  /** Rounds of healing until the chain was whole and every request had ended. */
+  /** Number of healing rounds until the chain was complete and every request had ended. */
   readonly healRounds: number
   readonly snapshots: number
 }
@@ -60,7 +60,7 @@ export function walk(options: WalkOptions): WalkResult {
   }
 }
 
-/** Some more keys, so that a snapshot has several pages. */
+/** Writes additional keys, so that a snapshot has several pages. */
 function preload(world: ChainWorld, clients: Clients): void {
   const [first] = world.servers
   if (first === undefined) return
@@ -69,7 +69,7 @@ function preload(world: ChainWorld, clients: Clients): void {
   for (let round = 0; round < 8; round++) settle(world)
 }
 
-/** Everything arrives, everything is synced. */
+/** Delivers all messages and syncs all logs. */
 function settle(world: ChainWorld): void {
   for (const link of world.busyLinks()) link.to.iterate(world.take(link, link.messages.length))
   for (const server of world.servers) {
@@ -115,7 +115,10 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
     for (const server of world.servers)
       if (!slow.deaf.has(server) && rng.chance(0.6)) world.tellConfig(server)
   }
-  /** A server is declared dead or gone at once, those that are not cut off hear of it, and clients read. */
+  /**
+   * Crashes a server or expires its lease, and evicts it at once. Reachable servers get the new
+   * configuration, and then clients read.
+   */
   const depose = () => {
     const server = memberOrSome()
     if (rng.chance(0.3)) world.crash(server)
@@ -215,7 +218,9 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
   ]
 }
 
-/** Lets links and watches pause for a while, at random or as a partition, which leaves a server behind. */
+/**
+ * Pauses links and configuration watches for a while, at random or as a partition that isolates one server.
+ */
 function slowness(world: ChainWorld, faults: Rng) {
   const { rng } = world
   const probability = faults.pick([0, 0.2, 0.5])

@@ -24,7 +24,7 @@ import { IterationStore } from './iteration-store.ts'
 
 export const CHAIN = asChainId('c0')
 
-/** A promise that was broken, in the words of who saw it. */
+/** A violated guarantee. The message comes from the check that found it. */
 export class Violation extends Error {}
 
 export interface WorldOptions {
@@ -34,15 +34,18 @@ export interface WorldOptions {
   readonly members: number
   readonly limits?: Partial<ChainLimits>
   readonly trace?: boolean
-  /** Rng other than those of the seed. */
+  /** An rng to use instead of the one from the seed. */
   readonly rng?: Rng
-  /** Default: the chain's. */
+  /** Creates the replica's core. Default: the CRAQ core. */
   readonly core?: (options: ReplicaOptions) => Core
-  /** True: copies are fed side by side, so nothing is promised between two of them that has not committed. */
+  /**
+   * True if replicas receive entries in parallel, as backups do. The checks between neighbours in the chain
+   * are then skipped.
+   */
   readonly siblings?: boolean
 }
 
-/** What a replica made its server do. */
+/** An effect that a replica asked its server to carry out. */
 export type Effect =
   | { readonly type: 'persist'; readonly record: LogRecord }
   | { readonly type: 'send'; readonly to: ServerId; readonly message: ChainMessage }
@@ -55,7 +58,7 @@ export type Effect =
   | { readonly type: 'recall'; readonly holder: Holder; readonly key: Key }
   | { readonly type: 'flush-store' }
 
-/** What is on the way from one server to another, in order. */
+/** The messages in flight from one server to another, in order. */
 export interface Link {
   readonly from: ChainServer
   readonly to: ChainServer
@@ -64,24 +67,24 @@ export interface Link {
 
 /** Observes the output of the replicas. */
 export interface Watcher {
-  /** The head took a write and gave it this entry. */
+  /** The head accepted a write and created this entry for it. */
   onAppended(entry: Entry, command: WriteCommand, wallMs: number): void
-  /** A replica calls this entry committed. */
+  /** A replica considers this entry committed. */
   onCommitted(server: ChainServer, entry: Entry): void
   onReply(server: ChainServer, request: RequestId, result: WriteResult | ReadResult | Failure): void
-  /** Requests that a server took with it when it crashed. */
+  /** A server crashed, and these pending requests were lost. */
   onLost(requests: readonly RequestId[]): void
 }
 
-/** One server: a replica whose effects the world sees, and what the coordinator thinks of it. */
+/** One server: a replica whose effects the world observes, and the coordinator's view of that server. */
 export class ChainServer extends BareReplica<IterationStore> {
   leased = false
-  /** The coordinator has declared this incarnation over, whether or not the server knows. */
+  /** Whether the coordinator has expired this incarnation's session. The server may not know it yet. */
   expired = false
   clockOffset = 0
   /** How far its wall clock is ahead of true time, in ms. */
   wallOffset = 0
-  /** Finished syncs that the core has not heard of yet. */
+  /** Finished syncs that the core has not been notified of yet. */
   readonly synced: Extract<ReplicaEvent, { type: 'durable' }>[] = []
   readonly reports: ReplicaReport[] = []
   readonly requests = new Set<RequestId>()
@@ -175,7 +178,7 @@ export class ChainWorld {
   /** Called at the end of each iteration of a server. */
   onIteration: ((server: ChainServer) => void) | null = null
   nowMs = 1000
-  /** Snapshots that replicas have begun to receive. */
+  /** Number of snapshots that replicas have begun to receive. */
   snapshots = 0
   readonly #queues = new Map<string, Link>()
   readonly #siblings: boolean
@@ -233,13 +236,13 @@ export class ChainWorld {
     this.onIteration?.(server)
   }
 
-  // The network.
+  // ---- the network ----
 
   get links(): readonly Link[] {
     return [...this.#queues.values()]
   }
 
-  /** Pairs with something on the way to a server that is up. */
+  /** Returns the links that have messages in flight to a running server. */
   busyLinks(): Link[] {
     return this.links.filter(({ to, messages }) => to.up && messages.length > 0)
   }
@@ -248,14 +251,14 @@ export class ChainWorld {
     return this.#queues.get(`${from.id} ${to.id}`)?.messages ?? []
   }
 
-  /** The next `count` messages of one link, as events. */
+  /** Removes the next `count` messages from a link, and returns them as events. */
   take(link: Link, count: number): ReplicaEvent[] {
     return link.messages
       .splice(0, count)
       .map((message) => ({ type: 'message', from: link.from.id, message }) as const)
   }
 
-  /** Loses the end of what is on the way between two servers, in each direction. */
+  /** Breaks the link between two servers. The last messages in flight in each direction are lost. */
   breakLink(a: ChainServer, b: ChainServer): void {
     this.note(() => `link ${a.id} ${b.id} breaks`)
     for (const queue of [this.link(a, b), this.link(b, a)]) queue.length = this.rng.below(queue.length + 1)
@@ -263,9 +266,9 @@ export class ChainWorld {
     b.iterate([{ type: 'peer-down', server: a.id }])
   }
 
-  // Disks.
+  // ---- disks ----
 
-  /** Syncs a part or all of the log; the core hears of it by `tellSynced`, perhaps much later. */
+  /** Syncs a part or all of the log. `tellSynced` notifies the core, perhaps much later. */
   sync(server: ChainServer, count = server.log.unsynced): void {
     server.log.onSynced(Math.min(server.log.durablePosition + count, server.log.lastPosition))
     const synced = server.log.durableEvent()
@@ -300,7 +303,7 @@ export class ChainWorld {
     log.droppedUpTo = applied
   }
 
-  // Lives.
+  // ---- starts and crashes ----
 
   start(server: ChainServer): void {
     if (server.up) return
@@ -341,7 +344,10 @@ export class ChainWorld {
     server.iterate([{ type: 'lease', untilMs: FOREVER }])
   }
 
-  /** The coordinator ends a session whose lease has run out. The server hears of it with its next session. */
+  /**
+   * The coordinator expires a session whose lease has run out. The server learns this when it opens its next
+   * session.
+   */
   expireSession(server: ChainServer): void {
     if (server.leased && server.up) throw new Violation(`session of ${server.id} expires under a live lease`)
     server.expired = true
@@ -366,7 +372,7 @@ export class ChainWorld {
     ])
   }
 
-  // The coordinator.
+  // ---- the coordinator ----
 
   deliverReport(server: ChainServer): void {
     const report = server.reports.shift()
@@ -379,7 +385,7 @@ export class ChainWorld {
     this.note(() => `configuration ${JSON.stringify(config)}`)
   }
 
-  /** A watch fires: it brings the newest configuration, or one that was the newest a moment ago. */
+  /** Delivers a configuration as a watch would: the newest one, or one that was the newest a moment ago. */
   tellConfig(server: ChainServer, config = this.config): void {
     server.iterate([{ type: 'config', config }])
   }

@@ -1,4 +1,4 @@
-/** Readers and writers for clusters of real processes, and the account of what they were promised. */
+/** Readers and writers for clusters of real processes, with checks of the guarantees that they were given. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { type Client, type ConnectOptions, StoreError } from '../../client/index.ts'
@@ -6,7 +6,7 @@ import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { membersOf, ms, type TestCluster } from './cluster.ts'
 import { DirectServer } from './direct-server.ts'
 
-/** Longest time without one completed operation of a kind. */
+/** For each kind of operation, the longest time in which none completed. */
 interface Stalls {
   readonly reads: number
   readonly cleanReads: number
@@ -27,20 +27,21 @@ const PAGE = 500
 
 const cleanKeys = Array.from({ length: CLEAN_KEYS }, (_, n) => `clean/${n}`)
 
-/** Between these two must lie what is found at the end. */
+/** The counts that give the lower and the upper bound of a key's final value. */
 interface Count {
   acknowledged: number
   unknown: number
 }
 
 /**
- * A load with separate readers and writers, because one that waits for a write cannot show that reads go on:
- * - writers of their own keys: acknowledged values must be there;
- * - counters with increments: none may count twice, and no two may return the same sum;
- * - registers with compare-and-set: of several writes over one version, one wins;
- * - strong readers of counters and registers: after a read or an acknowledged write has shown a version, no
- * later read may show an older one;
- * - strong readers of keys that nobody writes: any replica can answer them, whatever happens to the others.
+ * A load with separate readers and writers, because a client that waits for a write cannot show that reads
+ * continue:
+ * - writers of their own keys: acknowledged values must be stored;
+ * - counters: no increment may count twice, and no two may return the same sum;
+ * - registers with compare-and-set: of several writes that expect the same version, one wins;
+ * - strong readers of counters and registers: after a read or an acknowledged write has returned a version,
+ *   no later read may return an older one;
+ * - strong readers of keys that are never written: any replica can answer them, even if other replicas fail.
  */
 export class ClusterLoad {
   readonly acknowledged = new Map<string, { value: string; version: number }>()
@@ -48,7 +49,10 @@ export class ClusterLoad {
   readonly errors: StoreError[] = []
   readonly #test: TestCluster
   readonly #counts = new Map<string, Count>()
-  /** The newest version that is known to everybody who begins now. */
+  /**
+   * The newest version of each key that any operation has returned. A later read must not return an older
+   * one.
+   */
   readonly #shown = new Map<string, number>()
   readonly #sums = new Set<string>()
   readonly #problems: string[] = []
@@ -119,7 +123,7 @@ export class ClusterLoad {
     return count
   }
 
-  /** A write that may have happened, or not. */
+  /** Runs a write, and counts it if its outcome is unknown. */
   async #counted<T>(key: string, write: () => Promise<T>): Promise<T> {
     try {
       return await write()
@@ -184,7 +188,7 @@ export class ClusterLoad {
     if (found?.text() !== `value ${n}`) this.#problems.push(`${key} was read as ${found?.text()}`)
   }
 
-  /** Ends a stretch, prints its figures, and begins another. */
+  /** Ends a measurement period, prints its stalls, and starts the next period. */
   cut(name: string): Stalls {
     const now = performance.now()
     const stalls = { reads: 0, cleanReads: 0, writes: 0 }
@@ -199,14 +203,14 @@ export class ClusterLoad {
     return stalls
   }
 
-  /** Awaits completed operations of each kind, of those that began from now on. */
+  /** Waits until `count` operations of each kind have started and completed. */
   async progress(count = 20): Promise<void> {
     const before = { ...this.#kinds }
     const from = { reads: before.reads.done, cleanReads: before.cleanReads.done, writes: before.writes.done }
     const deadline = performance.now() + 30_000
     const moved = (kind: keyof Stalls) => {
       const { done } = this.#kinds[kind]
-      return done - from[kind] >= count + 32 // that many can have been under way
+      return done - from[kind] >= count + 32 // up to 32 may already have been in flight
     }
     while (!(moved('reads') && moved('cleanReads') && moved('writes'))) {
       if (performance.now() > deadline) throw new Error(`no progress in 30 s: ${JSON.stringify(this.#kinds)}`)
@@ -219,7 +223,7 @@ export class ClusterLoad {
     await Promise.all(this.#workers)
   }
 
-  /** Stops, and checks every promise, through a client and at each member of the chain by itself. */
+  /** Stops the load and checks every guarantee, through a client and directly at each member of the chain. */
   async verify(): Promise<void> {
     await this.stop()
     expect(this.#problems.slice(0, 10)).toEqual([])
@@ -238,7 +242,7 @@ export class ClusterLoad {
     )
   }
 
-  /** Reads all that was acknowledged at one replica. */
+  /** Checks that one replica has every acknowledged write. */
   async checkAt(cluster: LocalCluster, server: string): Promise<void> {
     const direct = await DirectServer.open(cluster, server)
     try {

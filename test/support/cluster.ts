@@ -1,6 +1,6 @@
 /**
- * Clusters of real processes for tests. They run the built program, are checked for violations, and removed
- * after success.
+ * Clusters of real processes for tests. They run the built program, their logs are checked for violations,
+ * and their files are removed after a success.
  */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -19,21 +19,24 @@ import {
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const ENTRY = join(ROOT, 'dist', 'cli', 'main.js')
-/** The compiler writes this last. */
+/** The last file that the compiler writes in a build. */
 const STAMP = join(ROOT, 'dist', '.tsbuildinfo')
-/** What `npm pack` builds of the client: nobody's source. */
+/** The output folder of the client's `npm pack`. It contains no source files. */
 const CLIENT_PACKAGE = join(ROOT, 'client', 'dist')
-/** Time for a whole story on a busy machine. Each takes 10 to 25 s on an idle one. */
+/** The timeout of a whole cluster test on a busy machine. Such a test takes 10 to 25 s on an idle one. */
 export const STORY_TIMEOUT_MS = 180_000
-/** Such a session survives a busy machine. A new manager drops no member and moves no slot for as long. */
+/**
+ * A session timeout that is long enough for a busy machine. A new manager waits this long before it drops a
+ * member or moves a slot.
+ */
 const SESSION_MS = 8_000
-/** The session of servers that a test strains on purpose. */
+/** The session timeout for servers that a test overloads on purpose. */
 export const LONG_SESSION_MS = 30_000
 const ADVICE = 'run `node scripts/build-if-needed.mjs`, or `npm test`, which builds first'
 
 /**
- * Finds the program to start. @throws dist/ is absent or older than the sources, so the tests would test
- * something else.
+ * Finds the program to start. @throws if dist/ is missing or older than the sources, because the tests would
+ * then run old code.
  */
 export function builtEntry(): string {
   if (!existsSync(ENTRY) || !existsSync(STAMP)) throw new Error(`there is no dist/ to test: ${ADVICE}`)
@@ -60,14 +63,14 @@ function quickDirectory(): string {
   return bavail * bsize > 8 * 2 ** 30 ? '/dev/shm' : tmpdir()
 }
 
-/** A cluster, and what a test opened to talk to it. */
+/** A cluster, and the clients that a test has opened to it. */
 export interface TestCluster {
   readonly cluster: LocalCluster
   /** Connects as a process of the cluster if it has a secret and `options` name no user. */
   connect(options?: Partial<ConnectOptions>): Promise<Client>
-  /** A session with its coordinators. */
+  /** Opens a session with the cluster's coordinators. */
   coordinator(): CoordinatorClient
-  /** Ends everything. Keeps the directory, and says where it is, if the test has failed. */
+  /** Stops all clients and processes. If the test has failed, it keeps the directory and prints its path. */
   close(outcome: { failed: boolean }): Promise<void>
 }
 
@@ -108,7 +111,7 @@ export async function startTestCluster(
 }
 
 /**
- * Runs a story on a cluster of its own. No process may report a bug meanwhile.
+ * Runs a test on a new cluster. No process may report a bug meanwhile.
  *
  * @example
  * test('a tail dies', () => withCluster({}, async ({ cluster, connect }) => { ... }))
@@ -129,8 +132,8 @@ export async function withCluster(
 }
 
 /**
- * @throws a process reported a bug, or wrote anything outside of its log: a stack trace, a warning of
- * Node.js.
+ * @throws if a process reported a bug, or printed anything except log lines, such as a stack trace or a
+ * Node.js warning.
  */
 export function checkLogs(cluster: LocalCluster): void {
   for (const { name, output } of cluster.processes) {
@@ -140,7 +143,7 @@ export function checkLogs(cluster: LocalCluster): void {
   }
 }
 
-/** Awaits a condition that is looked at again and again. */
+/** Polls until a condition holds. */
 export async function until(
   what: string,
   holds: () => Promise<boolean> | boolean,
@@ -161,8 +164,8 @@ export async function membersOf(cluster: LocalCluster, chain = 'c0'): Promise<st
 export type Position = 'head' | 'middle' | 'tail'
 
 /**
- * Finds the member at a position of a complete chain. On a busy machine, a session may have expired a moment
- * ago.
+ * Waits until the chain is complete, and returns the member at a position. On a busy machine, a session may
+ * just have expired.
  */
 export async function memberAt(cluster: LocalCluster, position: Position): Promise<string> {
   await cluster.untilWhole()
@@ -172,7 +175,7 @@ export async function memberAt(cluster: LocalCluster, position: Position): Promi
   return found
 }
 
-/** Awaits that a chain goes on without a server. */
+/** Waits until the server has been removed from the chain. */
 export function untilDropped(cluster: LocalCluster, server: string, chain = 'c0'): Promise<void> {
   return until(`${server} is dropped from ${chain}`, async () => {
     const members = await membersOf(cluster, chain)

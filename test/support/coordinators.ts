@@ -1,4 +1,7 @@
-/** Three coordinators as real processes, without data servers, and clients that know their member. */
+/**
+ * Runs three coordinators as real processes, without data servers. Its clients can tell which member they are
+ * connected to.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -18,14 +21,14 @@ export interface Coordinators {
   client(options?: { first?: string; sessionTimeoutMs?: number }): LocatedClient
   leader(): Promise<string>
   follower(): Promise<string>
-  /** SIGKILL, and a new process on the same data once another one leads. */
+  /** Kills a member with SIGKILL, and restarts it on the same data once another member leads. */
   killAndRestart(name: string): Promise<void>
   untilServing(): Promise<void>
 }
 
 export interface LocatedClient {
   readonly client: CoordinatorClient
-  /** The member that it has dialed last. */
+  /** Returns the member that the client connected to last. */
   member(): string
 }
 
@@ -98,11 +101,11 @@ export async function withCoordinators(story: (coordinators: Coordinators) => Pr
 }
 
 /**
- * Runs a program that uses the ensemble and may ask for a kill. After a line `kill leader` or `kill follower`
- * on its standard output, it gets a line on its standard input when that is done. `stop NAME` kills that
- * member for good.
+ * Runs a program that uses the ensemble and may ask for a kill. When the program prints `kill leader` or
+ * `kill follower`, that member is killed, and then a line is sent to the program's standard input. `stop
+ * NAME` kills that member without a restart.
  *
- * @returns its status and its output.
+ * @returns the program's exit status and output.
  */
 export async function runWithKills(
   coordinators: Coordinators,

@@ -8,7 +8,7 @@ import { memberCredentials } from '../../runtime/security/link-proof.ts'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
 
-/** What `Omit` would lose of a union. */
+/** Omits `call` from each member of the union. A plain `Omit` would keep only their common fields. */
 type WithoutCall<Message> = Message extends ClientMessage ? Omit<Message, 'call'> : never
 
 type DirectRead =
@@ -58,7 +58,9 @@ export class DirectServer {
     this.#waiting.clear()
   }
 
-  /** Sends one message. Resolves with null where the connection broke, or after `timeoutMs`. */
+  /**
+   * Sends one message. Resolves with the reply, or with null if the connection broke or `timeoutMs` passed.
+   */
   ask(message: WithoutCall<ClientMessage>, timeoutMs = 10_000): Promise<ServerMessage | null> {
     const call = this.#nextCall++
     return new Promise((resolve) => {
@@ -91,7 +93,7 @@ export class DirectServer {
     return { ok: true, at: reply.result.at, values: valuesOf(reply.result) }
   }
 
-  /** A plain write without an identity. @returns the version, or the code of the failure. */
+  /** Sends a plain write without a session. @returns the version, or the error code. */
   async put(key: string, value: string, timeoutMs?: number): Promise<number | string> {
     const expiry = { type: 'set', atWallMs: asMillis(0) } as const
     const command = {

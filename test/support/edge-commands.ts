@@ -1,6 +1,6 @@
 /**
- * A table of the commands of every listener, with their fields, and a function that sends each with given
- * numbers. All test cases are made from it.
+ * A table of every listener's commands, for tests of boundary values. Each row has the command's fields, and
+ * a function that sends it with given numbers.
  */
 
 import { ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
@@ -11,13 +11,15 @@ import type { RedisWire } from './redis-wire.ts'
 
 export interface Listeners {
   readonly client: Client
-  /** One that is open: what is no request ends its connection. */
+  /**
+   * Returns an open Redis connection. An invalid request closes its connection, so a new one may be needed.
+   */
   redis(): Promise<RedisWire>
   readonly znodes: CoordinatorClient
 }
 
 const ZNODE_EDGES = {
-  /** A request to the coordinators has at most 1 MiB - 1 bytes, path and ACL among them. */
+  /** A request to the coordinators has at most 1 MiB - 1 bytes, including the path and the ACL. */
   dataBytes: { least: 0, greatest: 1_000_000, beyond: 1_048_576 },
   ttlMs: { least: 1, greatest: 2 ** 40 - 1, beyond: 2 ** 40 },
 } as const satisfies Record<string, Edges>
@@ -41,11 +43,11 @@ const ORDINARY: Numbers = {
 interface Command {
   readonly name: string
   readonly fields: readonly Field[]
-  /** Fields that are also taken beyond the greatest value: what they say is as good as that. */
+  /** Fields that also accept a value above the maximum, and treat it like the maximum. */
   readonly open?: readonly Field[]
   /** Fields that may be 0 here. */
   readonly empty?: readonly Field[]
-  /** Rejects where the listener refuses. */
+  /** Sends the command. Rejects if the listener refuses it. */
   send(listeners: Listeners, numbers: Numbers, keys: Keys): Promise<unknown>
 }
 
@@ -56,7 +58,7 @@ let shortKeys = 0
 class Keys {
   readonly #case = ++made
 
-  /** @param place - of several keys of one command. */
+  /** @param place - the key's index, if a command has several keys. */
   of(bytes: number, place = 0): Buffer {
     if (bytes === 1) return Buffer.of(shortKeys++)
     const name = Buffer.from(`${this.#case}:${place}:`.padEnd(12, '.'))
@@ -64,7 +66,7 @@ class Keys {
   }
 
   many({ keysPerCommand, keyBytes }: Numbers): Buffer[] {
-    // The keys of one command are bounded together.
+    // The total size of a command's keys is limited, so use short keys when there are very many.
     const bytes = keysPerCommand < EDGES.keysPerCommand.greatest ? keyBytes : Math.min(keyBytes, 128)
     return Array.from({ length: keysPerCommand }, (_, place) => this.of(bytes, place))
   }
@@ -155,7 +157,7 @@ const NATIVE: readonly Command[] = [
   ),
 ]
 
-/** Words are given as numbers, as texts, and as bytes. */
+/** Builds a Redis command. Its arguments may be numbers, strings or bytes. */
 const redis = (
   fields: readonly Field[],
   words: (numbers: Numbers, keys: Keys) => readonly (string | number | Buffer)[],
@@ -199,7 +201,7 @@ const REDIS: readonly Command[] = [
   redis(['keyBytes', 'amount'], (n, keys) => ['INCRBYFLOAT', keys.of(n.keyBytes), n.amount]),
   {
     ...redis(['keyBytes', 'expiresAtMs'], (n, keys) => ['PEXPIREAT', keys.of(n.keyBytes), n.expiresAtMs]),
-    empty: ['expiresAtMs'], // deletes
+    empty: ['expiresAtMs'], // 0 deletes the key
   },
   redis(['keyBytes', 'keysPerCommand'], (n, keys) => ['MGET', ...keys.many(n)]),
 ]
@@ -213,7 +215,7 @@ const gateway = (
   fields,
   send: async ({ client }, numbers, keys) => {
     const asked = { keyBase64: keys.of(numbers.keyBytes).toString('base64'), ...request(numbers, keys) }
-    // As a message has it, and its answer.
+    // Pass the request and its answer through JSON, as in a real NATS message.
     return JSON.stringify(await ENDPOINTS[endpoint]?.answer(client, JSON.parse(JSON.stringify(asked))))
   },
 })
@@ -245,7 +247,7 @@ const znodes = (
   send: ({ znodes: client }, numbers, { path }) => send(client, numbers, path),
 })
 
-/** Ends the names of znodes that go by themselves. */
+/** The suffix in the names of znodes that are deleted automatically. */
 export const PASSING = '-passing'
 
 const dataOf = ({ dataBytes }: Numbers) => Buffer.alloc(dataBytes, 'data')
@@ -270,16 +272,19 @@ export const COMMANDS: readonly Command[] = [...NATIVE, ...REDIS, ...GATEWAY, ..
 
 interface EdgeCase {
   readonly name: string
-  /** Whether the listener takes it. */
+  /** Whether the listener must accept this case. */
   readonly taken: boolean
   send(listeners: Listeners): Promise<unknown>
-  /** The key of a value so large that few of them are enough for what follows; null: it leaves none. */
+  /**
+   * The key under which this case stores a very large value, or null. Later steps keep only a few such
+   * values.
+   */
   readonly largeKey: Buffer | null
 }
 
 /**
- * Makes a case for each field at each of its limits with ordinary values elsewhere, one with all least
- * values, and one with all greatest.
+ * Builds the cases of a command: each field at each of its limits with ordinary values elsewhere, then all
+ * fields at their minimum, and all at their maximum.
  */
 export function casesOf(command: Command): EdgeCase[] {
   const { name, fields, open = [], empty = [], send } = command
@@ -299,7 +304,7 @@ export function casesOf(command: Command): EdgeCase[] {
   const all = (edge: keyof Edges) => Object.fromEntries(fields.map((field) => [field, FIELDS[field][edge]]))
   const single = fields.flatMap((field) => {
     const { least, greatest, beyond } = FIELDS[field]
-    // What is large is sent once, with all others at their greatest.
+    // The largest value is sent only once, in the case with all fields at their maximum.
     const isLarge = field === 'valueBytes'
     const values = new Set([0, least, ...(isLarge ? [] : [greatest]), beyond])
     return [...values].map((value) => caseOf(`${field} ${value}`, { [field]: value }))

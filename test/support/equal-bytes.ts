@@ -4,7 +4,10 @@
  */
 import { expect } from 'vitest'
 
-/** Knows only that two arrays of one class are equal. Vitest decides everything else, and tells why. */
+/**
+ * Returns true for two equal byte arrays of the same class. Every other case is left to Vitest, which
+ * explains the difference.
+ */
 function sameBytes(one: unknown, other: unknown): true | undefined {
   if (!(one instanceof Uint8Array && other instanceof Uint8Array)) return undefined
   return one.constructor === other.constructor && Buffer.compare(one, other) === 0 ? true : undefined

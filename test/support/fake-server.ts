@@ -37,7 +37,7 @@ export function fakeChain(options: {
   readonly chain: string
   readonly servers: readonly string[]
   readonly epoch?: number
-  /** Which of how many equal shares. Default: all slots. */
+  /** The chain has share number `index` of `count` equal shares of the slots. Default: all slots. */
   readonly share?: readonly [index: number, count: number]
 }): ChainConfig {
   const [index, count] = options.share ?? [0, 1]
@@ -69,20 +69,20 @@ export function fakeMap(
 }
 
 /**
- * Decides about one message: null answers it as usual, `drop` loses it, `drop-answer` obeys it and loses the
- * answer, and anything else is the answer.
+ * Decides what happens to one message. null answers it as usual, `drop` loses it, and `drop-answer` applies
+ * it but loses the answer. Any other result is sent as the answer.
  */
 export type Intercept = (
   server: string,
   message: ClientMessage,
 ) => ServerMessage | 'drop' | 'drop-answer' | null
 
-/** Watchers of what does not change ask so often. */
+/** The delay of an empty answer to a watch, and so the interval at which an idle watch polls. */
 const NO_CHANGE_MS = 20
 
 /**
- * Servers that share one store and answer at once, for tests of the client. Only a chain's head takes writes,
- * and sessions make them happen once.
+ * Fake servers for tests of the client. They share one store and answer at once. Only a chain's head accepts
+ * writes, and sessions apply each write once.
  */
 export class FakeCluster {
   map: ClusterMap
@@ -112,7 +112,7 @@ export class FakeCluster {
       const replies: ServerMessage[] = []
       for (const message of decodeClientBatch(payload)) {
         this.received.push({ server, message })
-        if (message.type === 'returned') continue // nobody answers it
+        if (message.type === 'returned') continue // this message has no reply
         const fate = this.intercept(server, message)
         if (fate === null && this.#hasNoChange(message))
           later(() => send(from, [this.#answer(server, message)]))
@@ -210,7 +210,7 @@ export class FakeCluster {
     const place = [...this.map.chains].findIndex((config) => config.chain === chain)
     const keys = [...this.#values.keys()]
       .filter((key) => key.startsWith(prefix) && (after === null || key > after))
-      // Spread over the chains by their last character, so that tests know what is where.
+      // Keys are assigned to chains by their last character, so that tests know the chain of each key.
       .filter((key) => key.charCodeAt(key.length - 1) % this.map.chains.length === place)
       .sort()
     const page = keys.slice(0, limit)

@@ -1,4 +1,4 @@
-/** A coordinator and a data server in the process of the test: for what is said at their listeners. */
+/** Runs a coordinator and a data server in the test's process, for tests of their listeners. */
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,14 +15,14 @@ export const HOST = '127.0.0.1'
 
 export interface InProcessCluster {
   /**
-   * `native`, `http` and `redis` belong to the data server; `client`, `peer` and `admin`, its http port, to
-   * the coordinator.
+   * `native`, `http` and `redis` are the data server's ports. `client`, `peer` and `admin` (http) are the
+   * coordinator's.
    */
   readonly ports: Readonly<Record<'client' | 'peer' | 'admin' | 'native' | 'http' | 'redis', number>>
   stop(): Promise<void>
 }
 
-/** @param options.directory - there, and empty as far as its parts are concerned. */
+/** @param options.directory - an existing directory without data of an earlier cluster. */
 export async function startInProcessCluster(options: {
   readonly directory: string
   readonly secret: ClusterSecret | null

@@ -2,7 +2,7 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { ForgetfulStore, type StoreWrite } from '../../sim/server/forgetful-store.ts'
 
-/** A store that writes a batch at each end of an iteration, and remembers each state at that moment. */
+/** A store that writes one batch at the end of each iteration, and remembers its state after every batch. */
 export class IterationStore extends ForgetfulStore {
   #writes: StoreWrite[] = []
   /** Length of `#writes` at the end of each iteration. */
@@ -23,7 +23,7 @@ export class IterationStore extends ForgetfulStore {
     return this.#states.length
   }
 
-  /** A store as this one was after some turn. */
+  /** Returns a copy of this store as it was after a given iteration. */
   copyOf(state: number): MemoryStore {
     const copy = new MemoryStore()
     for (const write of this.#writes.slice(0, this.#states[state])) write(copy)
@@ -36,7 +36,7 @@ export class IterationStore extends ForgetfulStore {
     this.flushSealed()
   }
 
-  /** Forgets a random part of the turns that were not flushed. */
+  /** Simulates a crash, which loses a random number of the unflushed iterations. */
   crash(rng: Rng): void {
     const turns = this.sealed.length
     const kept = rng.chance(0.3) ? turns : rng.below(turns + 1)

@@ -25,7 +25,7 @@ import {
 
 const [self, incarnation] = [asServerId('n1'), asIncarnation(1)]
 
-/** Counts what is read from it. */
+/** A store that counts the items and bytes that are read from it. */
 class CountingStore extends MemoryStore {
   read = { items: 0, bytes: 0 }
 
@@ -59,13 +59,15 @@ class CountingStore extends MemoryStore {
   }
 }
 
-/** The only member of a chain. Its entries commit when the test says so. Its clocks begin at 1,000 ms. */
+/**
+ * The only member of a chain. Its entries commit when the test calls `commit`. Its clocks begin at 1,000 ms.
+ */
 export class LoneHead {
   readonly store = new CountingStore()
   readonly replica: Replica
   readonly entries: Entry[] = []
   readonly replies: Parameters<Outbox['reply']>[1][] = []
-  /** Its messages to other chains. */
+  /** The messages that this head has sent to other chains. */
   readonly told: ChainMessage[] = []
   /** The most that one iteration of the event loop has read from the store. */
   readonly mostRead = { items: 0, bytes: 0 }
@@ -126,12 +128,14 @@ export class LoneHead {
     return this.store.get(asKey(key)) !== null
   }
 
-  /** Commits the entries that it has now. */
+  /** Commits all current entries. */
   commit(): void {
     this.run({ type: 'durable', position: this.replica.log.lastPosition, rewrites: 0 })
   }
 
-  /** Makes ticks, and after each one as many iterations as a tick allows steps. */
+  /**
+   * Delivers ticks. After each one, it runs enough iterations for all background steps that a tick allows.
+   */
   tick(times = 1): void {
     for (let tick = 0; tick < times; tick++) {
       this.run({ type: 'tick' })

@@ -5,13 +5,13 @@ import { checkNodeName, TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { VERSIONS } from '../../protocol/versions.ts'
 
 /**
- * After this many rounds without a pause, a timer delivers the next one, so that two busy nodes do not keep
- * the event loop from everything else.
+ * After this many rounds without a pause, the next round waits for a timer, so that two busy nodes cannot
+ * starve the event loop.
  */
 const ROUNDS_MAX = 256
 
 interface MemoryNetworkOptions {
-  /** `microtask` (default) delivers by itself; `manual` when `pump` is called. */
+  /** `microtask` (the default) delivers automatically. `manual` delivers only when `pump` is called. */
   readonly delivery?: 'microtask' | 'manual'
   readonly limits?: Partial<TransportLimits>
 }
@@ -21,8 +21,8 @@ export interface MemoryNetwork {
   /** Adds a node. An open node of the same name is cut off first, as if its process had been replaced. */
   open(self: string, events: TransportEvents): Transport
   /**
-   * Cuts the link both ways. Messages in flight are lost, both ends hear `onDown`, and what they send is lost
-   * until `heal`.
+   * Cuts the link in both directions. Messages in flight are lost, both ends get `onDown`, and new messages
+   * are lost until `heal`.
    */
   break(a: string, b: string): void
   heal(a: string, b: string): void
@@ -38,7 +38,7 @@ interface Node {
   open: boolean
 }
 
-/** A payload in flight, or the report of a link that came or went. */
+/** A payload in flight, or a report that a link went up or down. */
 interface Delivery {
   readonly to: Node
   readonly run: () => void
@@ -48,7 +48,10 @@ interface Delivery {
 interface Pair {
   readonly ends: readonly [string, string]
   broken: boolean
-  /** Whether they have exchanged something since they were last down. Only then do they hear of a break. */
+  /**
+   * Whether the nodes have exchanged a payload since the link was last down. Only then are they notified of a
+   * break.
+   */
   linked: boolean
   /** Number of breaks so far. A payload of an earlier incarnation of the link is lost. */
   incarnation: number
@@ -146,7 +149,7 @@ class Network implements MemoryNetwork {
     this.#pair(a, b).broken = false
   }
 
-  /** Loses what is in flight between two nodes, and tells those that are left. */
+  /** Drops the payloads in flight between two nodes, and notifies each node that is still open. */
   #cut(pair: Pair, reason: string): void {
     pair.incarnation++
     pair.queuedBytes.clear()
@@ -197,7 +200,7 @@ class Network implements MemoryNetwork {
 }
 
 /**
- * Creates a network in memory that keeps the promises of a real one, and breaks them on demand.
+ * Creates an in-memory network with the guarantees of a real one. A test can break its links.
  *
  * @example
  * const network = createMemoryNetwork()

@@ -18,14 +18,14 @@ export interface MemoryServers {
   readonly servers: readonly DataServer[]
   /** Why links broke, and what could not be sent. */
   readonly broken: string[]
-  /** The result of a write at the head of the key's chain. */
+  /** Sends a write to the head of the key's chain, and returns the result. */
   write(key: Key, command: WriteCommand): Promise<string>
   close(): Promise<void>
 }
 
 /**
- * Starts real data servers in this process with a network in memory. All have all chains. There are no
- * coordinators or disks.
+ * Starts real data servers in this process, on an in-memory network. Every server is in every chain. There
+ * are no coordinators or disks.
  */
 export async function startMemoryServers(options: {
   readonly servers: number

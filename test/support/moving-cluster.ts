@@ -1,6 +1,6 @@
 /**
- * Real data servers in this process, each with a proxy and a port for cluster clients, and a network in
- * memory. The test is the configuration manager, and it can advance the listeners' clocks.
+ * Real data servers in this process, on an in-memory network. Each has a Redis proxy and a port for Redis
+ * Cluster clients. The test acts as the chain manager, and can advance the listeners' clocks.
  */
 
 import { vi } from 'vitest'
@@ -33,7 +33,7 @@ interface Node {
 
 export class MovingCluster {
   readonly network = createMemoryNetwork()
-  /** Servers that hear of no new configuration from the manager. */
+  /** Servers that receive no new configurations from the manager. */
   readonly uninformed = new Set<string>()
   readonly #nodes = new Map<string, Node>()
   readonly #configs = new Map<string, ChainConfig>()
@@ -188,7 +188,7 @@ export class MovingCluster {
     )
   }
 
-  /** @throws a bug of a server or listener. */
+  /** @throws if a server or a listener has reported a bug. */
   async close(): Promise<void> {
     for (const wire of this.#wires) wire.close()
     for (const { listeners } of this.#nodes.values())
@@ -203,7 +203,7 @@ export class MovingCluster {
     return config
   }
 
-  /** Gives each configuration its next epoch. */
+  /** Publishes the configurations, each with the next epoch of its chain. */
   #publish(...configs: readonly ChainConfig[]): void {
     for (const config of configs) {
       const epoch = asEpoch((this.#configs.get(config.chain)?.epoch ?? 0) + 1)

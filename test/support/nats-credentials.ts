@@ -1,4 +1,4 @@
-/** Everything that a broker and those whom it admits need of keys and certificates, made for one test. */
+/** Creates the keys and certificates that a NATS broker and its clients need in a test. */
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, writeFileSync } from 'node:fs'
@@ -10,7 +10,7 @@ type KeyPair = ReturnType<typeof nkeys.createUser>
 
 const base64url = (bytes: Uint8Array | string) => Buffer.from(bytes as string).toString('base64url')
 
-/** Signs claims like `nsc`. */
+/** Signs claims as a JWT, as the NATS tool `nsc` does. */
 function signed(claims: Record<string, unknown>, issuer: KeyPair): string {
   const head = base64url(JSON.stringify({ typ: 'JWT', alg: 'ed25519-nkey' }))
   const iat = Math.floor(Date.now() / 1000)
@@ -62,7 +62,7 @@ export interface Certificates {
   readonly key: string
 }
 
-/** An authority, and a certificate of it for 127.0.0.1, good for either end. */
+/** Creates a CA, and a certificate for 127.0.0.1 that is valid for both client and server. */
 export function makeCertificates(): Certificates {
   const folder = mkdtempSync(join(tmpdir(), 'catenary-tls-'))
   const path = (name: string) => join(folder, name)

@@ -8,9 +8,9 @@ interface NatsProxy {
   readonly url: string
   /** The share of messages lost, in either direction. */
   loss: number
-  /** Every chunk waits for up to this long; none overtakes another. */
+  /** Each chunk is delayed by up to this time. Chunks keep their order. */
   delayMs: number
-  /** While true, nothing is read from the broker: a node that has stopped taking what it is sent. */
+  /** While true, nothing is read from the broker. This simulates a node that has stopped reading. */
   deaf: boolean
   readonly lost: number
   /** Breaks every connection. */
@@ -22,11 +22,11 @@ interface NatsProxy {
 const WITH_PAYLOAD = /^(?:H?PUB|H?MSG) .*?(\d+)$/i
 const END = Buffer.from('\r\n')
 
-/** Cuts a stream of NATS into its messages. */
+/** Splits a NATS byte stream into messages. */
 class Messages {
   #rest = Buffer.alloc(0)
 
-  /** Each with whether it carries a payload. */
+  /** Returns the complete messages, each with a flag for whether it carries a payload. */
   read(chunk: Buffer): { bytes: Buffer; payload: boolean }[] {
     const found: { bytes: Buffer; payload: boolean }[] = []
     this.#rest = Buffer.concat([this.#rest, chunk])

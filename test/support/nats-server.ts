@@ -7,7 +7,7 @@ import { delimiter, join } from 'node:path'
 /** A real broker on a free port of 127.0.0.1. */
 export interface NatsServer {
   readonly url: string
-  /** Ends the process; its port stays ours for `start`. */
+  /** Stops the process. `start` restarts it on the same port. */
   stop(): Promise<void>
   start(): Promise<void>
   restart(): Promise<void>
@@ -17,7 +17,7 @@ export interface NatsServer {
 
 const START_MS = 10_000
 const ADVICE = 'nats-server is not installed; run scripts/install-test-servers.sh'
-/** Debian puts servers where not every user's PATH looks. */
+/** Debian installs servers in sbin directories, which are not in every user's PATH. */
 const PATH = [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimiter)
 
 /**
@@ -27,7 +27,7 @@ const PATH = [process.env['PATH'], '/usr/sbin', '/usr/local/sbin'].join(delimite
 export async function startNatsServer(options: { args?: readonly string[] } = {}): Promise<NatsServer> {
   const folder = await mkdtemp(join(tmpdir(), 'catenary-nats-'))
   let child: ChildProcess | null = null
-  let port = -1 // the broker chooses; it writes its choice into a file
+  let port = -1 // the broker chooses a port and writes it into a file
 
   const stop = async () => {
     const process = child
@@ -66,7 +66,7 @@ export async function startNatsServer(options: { args?: readonly string[] } = {}
   }
 }
 
-/** Rejects when the process does not start or ends early, with what it said. */
+/** Rejects with the process's output if it does not start, or exits early. */
 function failure(child: ChildProcess): Promise<never> {
   let said = ''
   child.stderr?.on('data', (chunk: Buffer) => {
@@ -78,7 +78,7 @@ function failure(child: ChildProcess): Promise<never> {
     )
     child.once('exit', (code) => reject(new Error(`nats-server ended with code ${code}:\n${said}`)))
   })
-  failed.catch(() => {}) // its end after the start is `stop`
+  failed.catch(() => {}) // an exit after the start comes from `stop`, and is no error
   return failed
 }
 
@@ -95,7 +95,7 @@ function accepts(port: number): Promise<void> {
     () =>
       new Promise<void>((resolve, reject) => {
         const socket = connect({ host: '127.0.0.1', port })
-        socket.once('data', () => resolve(socket.destroy() && undefined)) // its INFO line
+        socket.once('data', () => resolve(socket.destroy() && undefined)) // the broker's INFO line
         socket.once('error', reject)
       }),
   )

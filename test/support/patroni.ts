@@ -1,5 +1,6 @@
 /**
- * PostgreSQL servers under Patroni. In the network, each looks like a machine of its own, and can be cut off.
+ * Runs PostgreSQL servers under Patroni. Each looks like a separate machine in the network, and can be cut
+ * off.
  */
 import { execFile } from 'node:child_process'
 import {
@@ -36,13 +37,15 @@ const binaries = (): string | null => {
   return path !== null && existsSync(join(path, 'initdb')) ? path : null
 }
 
-/** Why there can be no Patroni here; null: there can. */
+/** Returns why Patroni cannot run on this machine, or null if it can. */
 export function missingForPatroni(): string | null {
   if (outputOf('patroni', ['--version']) === null) return `Patroni is not installed: ${ADVICE}`
   return binaries() === null ? `PostgreSQL's server is not installed: ${ADVICE}` : null
 }
 
-/** A write that succeeded: from its beginning to its reply. `run` counts anew after each one that failed. */
+/**
+ * A successful write, with the times of its start and its reply. A new `run` begins after each failed write.
+ */
 export interface Written {
   readonly startedMs: number
   readonly endedMs: number
@@ -51,7 +54,10 @@ export interface Written {
 
 export class PatroniNode {
   readonly name: string
-  /** Goes on for as long as the node is there: whoever asks at this machine is not cut off from it. */
+  /**
+   * The successful writes of a local client. It keeps writing during a partition, because it runs on the
+   * node's own machine.
+   */
   readonly written: Written[] = []
   readonly #daemon: PeerProcess
   readonly #cables: readonly TcpProxy[]
@@ -79,7 +85,7 @@ export class PatroniNode {
     this.#writes = this.#keepWriting()
   }
 
-  /** Makes this node the primary, as an operator would. @returns what `patronictl` says. */
+  /** Makes this node the primary, as an operator would. @returns the output of `patronictl`. */
   async takeOver(): Promise<string> {
     const args = ['-c', this.#configuration, 'switchover', SCOPE, '--candidate', this.name, '--force']
     return (await promisify(execFile)('patronictl', args, { timeout: 60_000 })).stdout
@@ -97,7 +103,7 @@ export class PatroniNode {
     process.kill(this.#daemon.pid, signal)
   }
 
-  /** PostgreSQL runs on. */
+  /** Kills only the Patroni daemon. PostgreSQL keeps running. */
   killDaemon(): Promise<void> {
     return this.#daemon.kill()
   }
@@ -110,7 +116,7 @@ export class PatroniNode {
     try {
       process.kill(Number(pid), 'SIGKILL')
     } catch {
-      // It has ended by itself.
+      // The process has already exited.
     }
   }
 
@@ -118,7 +124,7 @@ export class PatroniNode {
     return join(this.#data, 'postmaster.pid')
   }
 
-  /** @returns what the statement gives, as text. @throws where it fails. */
+  /** Runs an SQL statement. @returns its result as text. @throws if it fails. */
   async ask(sql: string): Promise<string> {
     const env = { ...process.env, PGPASSWORD: PASSWORD, PGCONNECT_TIMEOUT: '2' }
     const address = ['-h', HOST, '-p', String(this.#port), '-U', 'postgres', '-d', 'postgres']
@@ -159,9 +165,9 @@ export class PatroniNode {
 /**
  * Prepares nodes that share an ensemble.
  *
- * @param options.coordinatorPorts - of the ensemble's members.
- * @param options.directory - empty.
- * @param options.ca - the file with who signed the ensemble's certificates. Without it there is no TLS.
+ * @param options.coordinatorPorts - the ports of the ensemble's members.
+ * @param options.directory - an empty directory.
+ * @param options.ca - the file of the CA that signed the ensemble's certificates. Without it there is no TLS.
  */
 export async function startPatroni(options: {
   readonly coordinatorPorts: readonly number[]
@@ -192,7 +198,7 @@ export async function startPatroni(options: {
         hosts: coordinators.map(({ port }) => `${HOST}:${port}`),
         ...(ca !== undefined && { use_ssl: true, cacert }),
       },
-      // Its own times: ttl 30, loop_wait 10, retry_timeout 10.
+      // Patroni's default timeouts apply: ttl 30, loop_wait 10, retry_timeout 10.
       bootstrap: {
         dcs: { postgresql: { use_pg_rewind: true } },
         initdb: [{ encoding: 'UTF8' }, 'data-checksums', { locale: 'C' }],
@@ -225,8 +231,8 @@ export async function startPatroni(options: {
 }
 
 /**
- * Finds writes that one node accepted between two writes of another node, which was still primary: two
- * primaries.
+ * Detects two primaries at once: finds writes that one node accepted between two writes of another node that
+ * was still primary.
  */
 export function doubleWrites(nodes: readonly PatroniNode[]): readonly string[] {
   const found: string[] = []

@@ -10,7 +10,10 @@ const codeOf = (work: Promise<unknown>) =>
     (error: unknown) => (isCoordinatorError(error) ? error.code : String(error)),
   )
 
-/** The cluster's manager has closed its tree: a stranger tries all that would limit it. */
+/**
+ * Checks that the manager has protected its tree: an unauthenticated client tries every way to put a quota on
+ * it.
+ */
 export async function expectGuarded(stranger: CoordinatorClient, operator: CoordinatorClient): Promise<void> {
   const children = await operator.getChildren(QUOTA)
   for (const name of [...children, 'zookeeper_limits'])

@@ -1,6 +1,6 @@
 /**
- * Builds a payload by hand: a number is one byte, a text its length and its characters, and bytes are used as
- * they are.
+ * Builds a payload by hand. A number becomes one byte, a string becomes its length and its characters, and
+ * bytes are copied.
  */
 export function rawPayload(...parts: readonly (number | string | Uint8Array)[]): Uint8Array {
   const bytes = parts.flatMap((part) => {
@@ -11,11 +11,11 @@ export function rawPayload(...parts: readonly (number | string | Uint8Array)[]):
   return Uint8Array.from(bytes)
 }
 
-/** A count that never ends, and one above 2^53 - 1. */
+/** Invalid counts: a varint that never ends, and one above 2^53 - 1. */
 export const ENDLESS_COUNT = new Uint8Array(9).fill(0xff)
 export const HUGE_COUNT = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f)
 
-/** A time: not zero, then a double. */
+/** Encodes a time: a non-zero flag byte, then a double. */
 export function rawTime(ms: number): Uint8Array {
   const bytes = new Uint8Array(9)
   bytes[0] = 1

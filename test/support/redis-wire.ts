@@ -1,4 +1,4 @@
-/** Redis without a client library: what is sent and what comes back, byte by byte. */
+/** A raw Redis connection without a client library, for tests of the exact bytes. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts } from '../../sim/local-cluster/free-ports.ts'
 
-/** Where the reply that begins at `start` ends; -1: it is not complete. */
+/** Returns the end of the reply that begins at `start`, or -1 if the reply is incomplete. */
 export function replyEnd(text: string, start = 0): number {
   const line = text.indexOf('\r\n', start)
   if (line < 0) return -1
@@ -61,7 +61,10 @@ export class RedisWire {
     this.#socket.write(bytes)
   }
 
-  /** The next reply as it came, one character a byte; what is left where the connection has been closed. */
+  /**
+   * Returns the next raw reply, one character per byte. If the connection has closed, it returns the
+   * remaining bytes.
+   */
   async reply(): Promise<string> {
     for (;;) {
       const end = replyEnd(this.#text)
@@ -86,7 +89,7 @@ export class RedisWire {
     this.#socket.end(bytes)
   }
 
-  /** Reads nothing more. */
+  /** Stops reading from the socket. */
   pause(): void {
     this.#socket.pause()
   }
@@ -109,10 +112,10 @@ export interface RealRedis {
   stop(): Promise<void>
 }
 
-/** Debian's redis-server, with all slots of a cluster of one. */
+/** Starts Debian's redis-server, by default as a one-node cluster with all slots. */
 export async function startRealRedis({ cluster = true } = {}): Promise<RealRedis> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-redis-'))
-  // A cluster's bus takes the port that is 10,000 above.
+  // Redis Cluster also uses the port that is 10,000 higher, for its bus.
   const port = (await freePorts(30)).find((free) => free <= 65_535 - 10_000) ?? 0
   const options = ['--port', String(port), '--dir', directory, '--save', '', '--appendonly', 'no']
   const child = spawn('redis-server', [...options, '--cluster-enabled', cluster ? 'yes' : 'no'], {

@@ -1,4 +1,4 @@
-/** Types the commands of docs/OPERATIONS.md as they stand there. */
+/** Runs the commands of docs/OPERATIONS.md exactly as they are written there. */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { builtEntry } from './cluster.ts'
 const RUNBOOK = readFileSync(join(import.meta.dirname, '..', '..', 'docs', 'OPERATIONS.md'), 'utf8')
 const COMMAND_TIMEOUT_MS = 60_000
 
-/** The commands of the first shell snippet below a text, one a line, without comments. */
+/** Returns the commands of the first shell snippet after `text`, one per line, without comments. */
 export function commandsBelow(text: string): string[] {
   const from = RUNBOOK.indexOf(text)
   if (from < 0) throw new Error(`docs/OPERATIONS.md has no "${text}"`)

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** Comment, commands, and what they caused. */
+/** One block of a scenario: a comment, commands, and their output. */
 interface ScenarioBlock {
   readonly comment: string
   readonly commands: readonly string[]
@@ -10,7 +10,7 @@ interface ScenarioBlock {
 
 /** A protocol story as text: blocks of commands, `----`, and everything that the cores did. */
 interface ScenarioFile {
-  /** The first comment: what is told here. */
+  /** The first comment, which says what the scenario shows. */
   readonly title: string
   readonly text: string
   readonly blocks: readonly ScenarioBlock[]

@@ -30,7 +30,7 @@ import {
 import { Rng } from '../../sim/kernel/rng.ts'
 import { type ChainServer, ChainWorld, type Effect } from './chain-world.ts'
 
-/** Fate at its worst: whatever may be lost is lost. */
+/** An rng for the worst case: everything that may be lost is lost. */
 class Fate extends Rng {
   override fraction(): number {
     return 0.999_999
@@ -164,8 +164,8 @@ export class ScenarioWorld {
   }
 
   /**
-   * `cluster n1 n2 + n3 limit=value`: n1 and n2 are the first members, all know that, and no message is on
-   * its way.
+   * `cluster n1 n2 + n3 limit=value` starts a chain with the members n1 and n2. All servers know this, and no
+   * message is in flight.
    */
   #cluster(words: readonly string[]): void {
     const limits = Object.fromEntries(
@@ -220,7 +220,7 @@ export class ScenarioWorld {
     world.publish(words.includes('yielding') ? { ...next, yielding: true } : next)
   }
 
-  /** Everything is delivered and synced until nothing moves; only answers and reports are shown. */
+  /** Delivers and syncs until nothing more happens. Only answers and reports are printed. */
   #settle(): void {
     const world = this.#running
     this.#quiet = true
@@ -249,8 +249,9 @@ export class ScenarioWorld {
   }
 
   /**
-   * `put a 1 if-absent as r1 from 1/3/2 of ann`: session 1, its third request, all below 2 answered; the user
-   * is ann. More numbers, as in `1/3/2/2`, are the requests that it follows.
+   * Parses a write. `put a 1 if-absent as r1 from 1/3/2 of ann` is request 3 of session 1 of the user ann,
+   * and all requests below 2 are answered. Further numbers, as in `1/3/2/2`, are the requests that must
+   * precede it.
    */
   #write(given: readonly string[]): ReplicaEvent {
     const words = [...given]
@@ -300,7 +301,7 @@ export class ScenarioWorld {
     }
   }
 
-  /** `compare a=absent read a b write a=1 b=-` */
+  /** Parses a transaction, such as `compare a=absent read a b write a=1 b=-`. */
   #transaction(words: readonly string[]): WriteCommand {
     const parts = { compare: [] as string[], read: [] as string[], write: [] as string[] }
     let part: string[] = []
@@ -337,8 +338,10 @@ export class ScenarioWorld {
   }
 
   /**
-   * `a b eventual at-least=3 as r1`; `a for=ann/7`: call 7 of ann, who wants to cache it;
-   * `scan p* after=p1 limit=2`.
+   * Parses a read or a scan. Examples:
+   * - `a b eventual at-least=3 as r1`
+   * - `a for=ann/7`: call 7 of the user ann, who wants to cache the answer
+   * - `scan p* after=p1 limit=2`
    */
   #read(verb: 'read' | 'scan', given: readonly string[]): ReplicaEvent {
     const words = [...given]

@@ -47,7 +47,7 @@ interface SoloOptions {
   readonly protocol?: ReplicationProtocol
   /** Number of chains that share the slots. This server leads them all. Default: 1. */
   readonly chains?: number
-  /** Bounds of the Redis listener, where they are not the usual ones. */
+  /** Overrides for the limits of the Redis listener. */
   readonly bounds?: Pick<
     RedisListenerOptions,
     | 'connectionsMax'
@@ -58,19 +58,19 @@ interface SoloOptions {
     | 'unauthenticated'
   >
   /**
-   * Options for native clients and servers of this cluster's name, which then reach the server over tcp, too.
+   * If set, the server also listens on tcp, for native clients and for servers of the cluster with this name.
    */
   readonly native?: {
     readonly cluster: string
-    /** The proof that a newcomer must give. Default: none. */
+    /** The authentication that a new connection needs. Default: none. */
     readonly proof?: LinkProof | null
     onProtocolError(remote: string, reason: string): void
   }
-  /** Another server that leads the chains; this one follows. */
+  /** Another server that is the head of the chains. This server is then its successor. */
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
   /** The clocks that measure programs. Default: programs use no CPU time. */
   readonly clocks?: Pick<RedisPorts, 'timers' | 'cpuMs'>
-  /** Says who may come in. Default: everybody. */
+  /** Decides which users may connect. Default: everybody. */
   readonly access?: Access
 }
 
@@ -88,7 +88,7 @@ class VolatileStore extends MemoryStore {
   readonly overlayBytes = 0
 }
 
-/** Everything that a data server takes from the world, in memory. */
+/** In-memory versions of all ports (external dependencies) of a data server. */
 export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerPorts {
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   let position = 0

@@ -1,4 +1,7 @@
-/** A data server, a coordinator and all their listeners in this process, for runs of a second. */
+/**
+ * A fuzz target in this process: a data server, a coordinator and all their listeners. It is for runs of
+ * about a second.
+ */
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +18,7 @@ import { startSoloServer } from './solo-server.ts'
 const HOST = '127.0.0.1'
 const CLUSTER = 'fuzz'
 const COORDINATOR = 'coordinator-1'
-/** Sessions of hostile clients end soon after them. */
+/** A short timeout, so that the sessions of hostile clients expire soon. */
 const SESSION_TIMEOUT_MS = 4000
 
 export async function startSoloTarget({ secret }: { readonly secret: string | null }): Promise<Target> {

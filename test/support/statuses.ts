@@ -1,4 +1,4 @@
-/** Complete statuses of healthy processes. A test names only the fields that it is about. */
+/** Builds complete statuses of healthy processes. A test overrides only the fields that it needs. */
 import * as v from 'valibot'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
 import { type DataServerStatus, dataServerStatusSchema } from '../../protocol/status.ts'

@@ -1,20 +1,18 @@
-/**
- * A cable between a client and a server that a test can pull: nothing passes then, and neither end is told.
- */
+/** A tcp proxy with which a test can simulate a pulled cable: no data passes, and neither end is notified. */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
 const HOST = '127.0.0.1'
 
 export interface TcpProxy {
   readonly port: number
-  /** While true, what is sent waits, in both directions; also that somebody connects. */
+  /** While true, data in both directions is held back, and so are new connections. */
   cut: boolean
   close(): Promise<void>
 }
 
 export async function startTcpProxy(targetPort: number): Promise<TcpProxy> {
   const sockets = new Set<Socket>()
-  /** Have connected while the cable was out. */
+  /** Clients that connected while the link was cut. */
   const held = new Set<Socket>()
   let isCut = false
   const join = (near: Socket) => {
@@ -26,7 +24,7 @@ export async function startTcpProxy(targetPort: number): Promise<TcpProxy> {
       sockets.add(socket)
       socket.on('error', () => {})
       socket.on('data', (chunk) => other.write(chunk))
-      // An end does not pass a cut cable either.
+      // While the link is cut, a close is not passed on either.
       socket.on('close', () => {
         sockets.delete(socket)
         if (!isCut) other.destroy()

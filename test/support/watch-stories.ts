@@ -12,7 +12,7 @@ import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 const KINDS = ['recursive', 'persistent', 'data', 'child'] as const
 type Kind = (typeof KINDS)[number]
 
-/** Told by `change`, in this order. One-shot watches hear the first. */
+/** The events that `change` causes for each kind of watch, in order. A one-shot watch gets only the first. */
 const TOLD: Readonly<Record<Kind, readonly string[]>> = {
   recursive: ['data-changed ', 'created /a', 'data-changed /a', 'data-changed ', 'created /b', 'deleted /a'],
   persistent: [
@@ -35,7 +35,7 @@ async function change(client: CoordinatorClient, path: string): Promise<void> {
   await client.delete(`${path}/a`)
 }
 
-/** Every set of kinds, in every order. */
+/** Returns every subset of the watch kinds, in every order. */
 function orders(kinds: readonly Kind[] = KINDS): Kind[][] {
   return kinds.flatMap((first) => {
     const others = orders(kinds.filter((kind) => kind !== first))
@@ -68,7 +68,7 @@ class Watched {
   }
 }
 
-/** A client whose connection can be cut; it goes on with another one. */
+/** Creates a client whose connection the test can cut. The client then reconnects. */
 function cuttable(servers: readonly string[]): { client: CoordinatorClient; cut(): Promise<void> } {
   const links = new Set<Link>()
   const client = coordinatorOver(

@@ -17,7 +17,7 @@ import { Disk } from '../../sim/torture/disk.ts'
 const BYTES = 64 * 1024 ** 2
 
 let directory = ''
-/** A string where this machine allows no disks: why. */
+/** The test disk, or the reason why this machine cannot create one. */
 let disk: Disk | string = ''
 
 beforeEach(async () => {
@@ -32,7 +32,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-/** Where there are no disks the reason must at least be a reason. */
+/** Runs a test with a disk. If this machine cannot create one, it only checks the reported reason. */
 async function withDisk(story: (disk: Disk, file: string) => Promise<void> | void): Promise<void> {
   if (disk instanceof Disk) await story(disk, join(disk.path, 'file'))
   else expect(disk).toMatch(/root|mkfs|mount|perl|loop/)

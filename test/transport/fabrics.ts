@@ -12,17 +12,17 @@ import type { NatsServer } from '../support/nats-server.ts'
  */
 export interface Fabric {
   readonly name: string
-  /** Opens a server. One that was open under this name before comes back where its peers know it. */
+  /** Opens a server. If a server of this name was open before, the new one gets the same address. */
   openServer(self: string, events: TransportEvents, limits?: Partial<TransportLimits>): Promise<Transport>
-  /** Opens a client, which reaches servers and is not dialled. */
+  /** Opens a client. It connects to servers, and accepts no connections. */
   openClient(self: string, events: TransportEvents, limits?: Partial<TransportLimits>): Promise<Transport>
   /** Breaks every link at once, though no node has closed it. Frames may flow again afterwards. */
   breakAll(): Promise<void>
-  /** Closes every transport that is still open, and whatever carries them. */
+  /** Closes every transport that is still open, and the network or broker connection under it. */
   stop(): Promise<void>
 }
 
-/** What a node has heard, and a way to wait for more. */
+/** Records what a node has received, and lets a test wait for more. */
 export class Ear implements TransportEvents {
   readonly payloads: { from: string; payload: Uint8Array; principal: Principal }[] = []
   readonly refusals: { peer: string; reason: string }[] = []
@@ -61,7 +61,7 @@ export class Ear implements TransportEvents {
     this.#waiters = this.#waiters.filter((waiter) => !waiter.holds())
   }
 
-  /** Resolves when `holds` does, which is asked after everything heard. */
+  /** Resolves when `holds` returns true. It is checked after every event. */
   until(what: string, holds: () => boolean, timeoutMs = 10_000): Promise<void> {
     if (holds()) return Promise.resolve()
     return new Promise((resolve, reject) => {
@@ -86,7 +86,10 @@ export const numbered = (n: number): Uint8Array => {
 export const numberOf = (payload: Uint8Array): number =>
   new DataView(payload.buffer, payload.byteOffset, payload.byteLength).getUint32(0)
 
-/** A relay before one listener, with which a test can cut connections that both ends consider healthy. */
+/**
+ * Starts a relay in front of a listener, with which a test can cut connections that both ends consider
+ * healthy.
+ */
 async function startRelay(
   target: () => Address,
 ): Promise<{ address: Address; cut(): void; stop(): Promise<void> }> {
@@ -153,7 +156,7 @@ export async function createTcpFabric(): Promise<Fabric> {
 }
 
 export async function createMemoryFabric(): Promise<Fabric> {
-  // Limits belong to the whole network here, so it is made by the first node.
+  // Here the limits apply to the whole network, so the network is created with the first node's limits.
   let network: MemoryNetwork | null = null
   const names = new Set<string>()
   const open: Fabric['openServer'] = async (self, events, limits = {}) => {
@@ -177,7 +180,7 @@ export async function createMemoryFabric(): Promise<Fabric> {
 
 let natsClusters = 0
 
-/** @param broker - may be shared by fabrics: each is a cluster of its own. */
+/** @param broker - may be shared, because each fabric uses its own cluster name. */
 export async function createNatsFabric(broker: NatsServer): Promise<Fabric> {
   const cluster = `test-${natsClusters++}`
   const all: Transport[] = []

@@ -10,7 +10,7 @@ import { TcpConnection } from '../../transport/tcp-connection.ts'
 
 const CHUNK_BYTES = 64 * 1024
 
-/** Everything that it gives has come already, as in a socket whose kernel buffer is full. */
+/** A fake socket whose data is all available at once, like a socket whose kernel buffer is full. */
 class FullSocket extends Duplex {
   constructor(chunks: readonly Uint8Array[]) {
     super({ read() {}, readableHighWaterMark: 2 ** 30 })
@@ -20,7 +20,9 @@ class FullSocket extends Duplex {
   setKeepAlive() {}
 }
 
-/** Returns the most payloads of 64 KiB that are read in one iteration, if each takes so long to handle. */
+/**
+ * Returns the largest number of 64 KiB payloads that are read in one iteration, if handling each takes `ms`.
+ */
 async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: number }): Promise<number> {
   let nowMs = 0
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)

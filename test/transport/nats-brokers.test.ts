@@ -34,7 +34,7 @@ async function openNode(url: string, self: string, events = new Ear()) {
   return { transport, ear: events, url }
 }
 
-/** A payload from one node to the other, and one back. */
+/** Sends one payload from one node to the other, and one back. */
 async function talk(
   one: Awaited<ReturnType<typeof openNode>>,
   other: Awaited<ReturnType<typeof openNode>>,
@@ -44,8 +44,8 @@ async function talk(
     [other, one],
   ] as const) {
     const had = to.ear.payloads.length
-    // A subscription takes a moment to reach the other brokers. Until then there is no listener, and the
-    // transport says so.
+    // Retry, because a subscription takes a moment to reach the other brokers. Until then the transport
+    // reports that there is no listener.
     const again = setInterval(() => from.transport.send(to.transport.self, numbered(1)), 50)
     await to.ear.until('a payload', () => to.ear.payloads.length > had).finally(() => clearInterval(again))
   }
@@ -142,7 +142,7 @@ test('a cluster of three brokers: the one that a node uses dies, and the node go
   )
   const [first, second] = brokers
   if (first === undefined || second === undefined) throw new Error('there are three')
-  // Each knows one broker, and learns of the others from it.
+  // Each node knows one broker, and learns of the other brokers from it.
   const [one, other] = [await openNode(first.url, 'n1'), await openNode(second.url, 'n2')]
   await talk(one, other)
   await first.stop()
@@ -166,7 +166,7 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
     fast.transport.flush()
     await new Promise((resolve) => setImmediate(resolve))
   }
-  // The broker has forgotten it, and says to whoever sends that nobody listens.
+  // The broker has dropped the slow node, and tells every sender that there is no listener.
   const again = setInterval(() => fast.transport.send('n2', numbered(1)), 50)
   await fast.ear
     .until('the broker has had enough', () => fast.ear.downs.length > 0)

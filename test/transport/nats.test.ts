@@ -11,7 +11,7 @@ import { parseNatsUrl } from '../../transport/nats-url.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
 import { Ear, numbered } from './fabrics.ts'
 
-/** An inbox that writes down what it says. */
+/** Creates an inbox, and records its output. */
 function listen(frameBytesMax = 1000) {
   const said: string[] = []
   const inbox = new NatsInbox(frameBytesMax, VERSIONS, {

@@ -1,4 +1,7 @@
-/** What one unauthenticated client, and all of them together, may cost a listener. */
+/**
+ * Tests the limits on the resources that one unauthenticated client, and all of them together, can use at a
+ * listener.
+ */
 
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
@@ -74,7 +77,7 @@ test('one address cannot take all connections; those that leave make room', asyn
     const answered = new Promise<boolean>((resolve) => socket.once('data', () => resolve(true)))
     return Promise.race([closed.then(() => false), answered])
   }
-  // The close of the first may be seen after the next has come.
+  // Retry, because the listener may see the new connection before it sees that the first one has closed.
   let isHeard = false
   for (let tries = 100; tries > 0 && !isHeard; tries--) isHeard = await heard()
   expect(isHeard).toBe(true)

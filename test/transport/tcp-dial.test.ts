@@ -9,7 +9,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close()
 })
 
-/** Fake servers that listen on ports of this machine. Returns where. */
+/** Starts fake servers on local ports, and returns their addresses. */
 async function listening(names: readonly string[], cluster: FakeCluster): Promise<string[]> {
   const ports: Record<string, number> = {}
   for (const self of names) {

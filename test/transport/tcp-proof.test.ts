@@ -1,4 +1,6 @@
-/** Connections over tcp that need a proof: which ones are let in, and that the others disturb nobody. */
+/**
+ * Tests authentication over tcp: which connections are accepted, and that refused ones do not disturb them.
+ */
 
 import { connect, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -38,7 +40,7 @@ const RECORDS = new Map(
   ),
 )
 
-/** Ann and Bob. */
+/** A user directory with the users ann and bob. */
 class People implements UserDirectory {
   knowsAll = true
   #listener: (principal: Principal, change: 'gone') => void = () => {}
@@ -85,7 +87,7 @@ interface Client {
   readonly ear: Ear
 }
 
-/** Says something to n1 at once. */
+/** Opens a client, which at once sends a payload to n1. */
 function dial(self: string, credentials: Credentials | undefined, to = n1): Client {
   const own = new Ear()
   const options = { self, cluster: 'test', events: own }
@@ -96,7 +98,7 @@ function dial(self: string, credentials: Credentials | undefined, to = n1): Clie
   return { transport, ear: own }
 }
 
-/** Says what it likes, byte for byte. */
+/** Opens a raw connection, and sends exactly this hello and these payloads. */
 function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
   const socket: Socket = connect({ ...n1.address })
   open.push({ close: () => socket.destroy() })
@@ -222,7 +224,7 @@ describe('who does not is refused', () => {
       transport.send('n1', numbered(1))
       await ears.client.until('the link breaks', () => ears.client.downs.length === 1)
       expect(ears.client.downs[0]?.reason).toContain(`a proof at ${iterations} iterations`)
-      expect(ears.false.errors).toEqual([]) // a proof, right or wrong, would be in it
+      expect(ears.false.errors).toEqual([]) // the impostor would report any proof, right or wrong
       transport.setAddress('n1', n1.address)
       transport.send('n1', numbered(2))
       await ear.until('ann is heard at the right server', () => heard('client-1'))

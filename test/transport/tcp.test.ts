@@ -30,7 +30,7 @@ function dial(self: string, ear: Ear, cluster = 'test'): Transport {
   return transport
 }
 
-/** A raw connection, and when it ends. */
+/** Opens a raw connection. `ended` resolves when it closes. */
 function attack(to: ListeningTransport): { socket: Socket; ended: Promise<void> } {
   const socket = connect({ ...to.address })
   open.push({ close: () => socket.destroy() })
@@ -56,7 +56,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
     client.send('n1', numbered(1))
     await ear.until('the good client is heard', () => ear.payloads.length === 1)
   })
-  /** Nobody else suffers. */
+  /** Check that other clients are still served. */
   afterEach(async () => {
     const heard = ear.payloads.length
     client.send('n1', numbered(2))
@@ -130,7 +130,7 @@ describe('tcp links', () => {
       sentBytes += payload.length
       n1.flush()
     }
-    expect(sentBytes).toBeLessThan(100_000_000) // the kernel's buffers, then ours, then the end
+    expect(sentBytes).toBeLessThan(100_000_000) // the link breaks once the kernel's buffers and ours are full
     await ear.until('it is cut off', () => ear.downs.some(({ peer }) => peer === 'lazy'))
     expect(ear.downs[0]?.reason).toMatch(/reads too slowly/)
     expect(n1.send('lazy', payload)).toBe(false)
@@ -242,7 +242,7 @@ test('backoff: none, then 50 ms doubling to 1 s, half of it random', () => {
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 const sum = (numbers: readonly number[]) => numbers.reduce((total, n) => total + n, 0)
 
-/** Accepts and says nothing. */
+/** Starts a server that accepts connections and sends nothing. */
 async function silentServer(onSocket: (socket: Socket) => void = () => {}) {
   const sockets = new Set<Socket>()
   const server: Server = createServer((socket) => {
@@ -260,7 +260,7 @@ async function silentServer(onSocket: (socket: Socket) => void = () => {}) {
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
 }
 
-/** Says hello as n1, and notes the size of every read. */
+/** Starts a server that sends n1's hello, and records the size of every read. */
 async function countingServer() {
   const reads: number[] = []
   const address = await silentServer((socket) => {

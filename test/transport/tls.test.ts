@@ -1,4 +1,7 @@
-/** Links over TLS: who is spoken to, who is refused and hears why, and that every byte arrives as it was. */
+/**
+ * Tests links over TLS: which peers are accepted, which are refused and with what reason, and that data
+ * arrives intact.
+ */
 import { createHash } from 'node:crypto'
 import { copyFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -59,7 +62,7 @@ async function listen(tls: TlsFiles | null, ear: Ear): Promise<ListeningTranspor
   return Object.assign(transport, { tls: secure })
 }
 
-/** Says something to n1 at once. */
+/** Opens a client, which at once sends a payload to n1. */
 function dial(to: ListeningTransport, tls: TlsSource | null): { transport: Transport; ear: Ear } {
   const ear = new Ear()
   const options = { self: 'client-1', cluster: 'test', events: ear }
@@ -88,7 +91,7 @@ describe('links over TLS', () => {
     const expected = createHash('sha256')
     const PAYLOADS = 600
     for (let i = 0; i < PAYLOADS; i++) {
-      // Around both of the limits by which payloads are copied, or written as they are.
+      // The sizes lie around the two thresholds that decide whether a payload is copied or written directly.
       const payload = new Uint8Array([7, 300, 5000, 32 * 1024, 33 * 1024, 90_000][i % 6] ?? 0).fill(i)
       expected.update(payload)
       n1.send('client-1', payload)

@@ -10,7 +10,7 @@ function hashOf(value: number): Hash64 {
 
 const asBigInt = ({ high, low }: Hash64) => (BigInt(high) << 32n) | BigInt(low)
 
-/** The definition, slowly. */
+/** A slow reference version that follows the definition directly. */
 function slowHash(value: bigint): bigint {
   let hash = 0xcbf29ce484222325n
   for (let i = 0n; i < 8n; i++)

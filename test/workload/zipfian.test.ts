@@ -29,7 +29,7 @@ describe('zeta', () => {
   })
 
   test('YCSB’s constant of ten billion items', () => {
-    // YCSB added ten billion terms up, each with its rounding.
+    // YCSB's constant is a sum of ten billion rounded terms, so it is only approximately equal.
     expect(zeta(SCRAMBLED_ITEMS, 0.99)).toBeCloseTo(SCRAMBLED_ZETA, 6)
   })
 })
@@ -40,8 +40,8 @@ describe('zipfian', () => {
     const zipfian = new Zipfian(1000)
     const found = shares(1000, () => zipfian.next(rng))
     const all = zeta(1000, 0.99)
-    // The first two are exact, but for chance; Gray's approximation of the others is known to be off by some
-    // percent.
+    // The first two frequencies are exact, apart from sampling noise. Gray's approximation of the rest is
+    // known to be off by a few percent.
     expect(found[0]).toBeCloseTo(1 / all, 2)
     expect(found[1]).toBeCloseTo(0.5 ** 0.99 / all, 2)
     const tenth = found.slice(0, 10).reduce((sum, share) => sum + share, 0)
@@ -83,8 +83,8 @@ describe('scrambled zipfian', () => {
     const rng = new Rng(11)
     const draw = scrambledZipfian(1000)
     const found = shares(1000, () => draw(rng))
-    // Item 0 has 1/26.47 of all draws, item 1 about half of that, wherever they lie; the rest is spread
-    // evenly over all records.
+    // Item 0 gets 1/26.47 of all draws, and item 1 about half as many, at their scrambled positions. The rest
+    // is spread evenly over all records.
     const first = Number(6284781860667377211n % 1000n)
     const second = Number(8517097267634966620n % 1000n)
     expect(found.indexOf(Math.max(...found))).toBe(first)

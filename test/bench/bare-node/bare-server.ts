@@ -1,7 +1,7 @@
 /**
- * A yardstick: a process with a Map that answers reads and writes, alone or in a row. Each of a row passes
- * its writes on, appends them to a file with one fdatasync for all that arrived meanwhile, and acknowledges
- * them once it and all behind it have them. No epochs, no recovery, no exactly-once.
+ * A minimal server as a baseline: it answers reads and writes from a Map, alone or in a chain. Each server of
+ * a chain forwards its writes and appends them to a file with group commit. It acknowledges a write once it
+ * and all its successors have stored it. There are no epochs, no recovery and no exactly-once.
  */
 import { encodeFrame } from '../../../protocol/frame.ts'
 import { dialBare, listenBare } from './bare-socket.ts'
@@ -10,11 +10,11 @@ import { GroupCommit } from './group-commit.ts'
 
 export interface BareShape {
   readonly codec: CodecName
-  /** Where it listens. 0: at a free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number
-  /** Port of the process behind it; null for none. */
+  /** The port of the successor, or null if there is no successor. */
   readonly next: number | null
-  /** Null: in memory only. */
+  /** The log file, or null to keep the data in memory only. */
   readonly file: string | null
 }
 
@@ -22,7 +22,9 @@ export interface BareShape {
 export async function runBareServer({ codec, port, next, file }: BareShape): Promise<number> {
   const { replies, readRequests } = CODECS[codec]
   const values = new Map<string, Uint8Array>()
-  /** Frames of requests: received, on this disk, answered by the next process, and answered here. */
+  /**
+   * Counts of request frames: received, on this disk, answered by the successor, and answered by this server.
+   */
   let [received, durable, behind, answered] = [0, 0, 0, 0]
   const answers: (() => void)[] = []
 

@@ -1,4 +1,4 @@
-/** The least that a Node process can do to speak our frames: a hello, then payloads in both directions. */
+/** A minimal implementation of our framing: a hello, then payloads in both directions. */
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../../protocol/frame.ts'
@@ -19,7 +19,7 @@ const HELLO: Hello = {
 type OnPayload = (payload: Uint8Array) => void
 type Send = (frame: Uint8Array) => void
 
-/** Cuts what arrives into payloads. */
+/** Splits the incoming bytes into payloads. */
 function splitting(onPayload: OnPayload): (chunk: Uint8Array) => void {
   const splitter = new FrameSplitter(FRAME_BYTES_MAX)
   return (chunk) => {
@@ -29,9 +29,9 @@ function splitting(onPayload: OnPayload): (chunk: Uint8Array) => void {
 }
 
 /**
- * Connects to a port. A payload may be written over once `onPayload` has returned.
+ * Connects to a port. A payload's buffer may be overwritten once `onPayload` has returned.
  *
- * @throws where nobody answers there.
+ * @throws if no server answers on that port.
  */
 export function dialBare(port: number, onPayload: OnPayload): Promise<{ socket: Socket; send: Send }> {
   return new Promise((resolve, reject) => {

@@ -2,7 +2,9 @@ import type { Done, Target } from '../../../compare/load/target.ts'
 import { dialBare } from './bare-socket.ts'
 import { CODECS, type CodecName } from './codecs.ts'
 
-/** The client of the yardsticks. It costs next to nothing: a store's client can be compared with it. */
+/**
+ * Opens a client of the baseline servers. It uses almost no CPU, so it is a baseline for a store's client.
+ */
 export async function openBare({
   port,
   codec,
@@ -12,7 +14,7 @@ export async function openBare({
 }): Promise<Target> {
   const { requests, readReplies } = CODECS[codec]
   const writer = requests()
-  /** Those that wait for each frame that was sent, and for the one that is being written. */
+  /** The callbacks that wait for replies: for each sent frame, and for the frame that is being filled. */
   const sent: Done[][] = []
   let waiting: Done[] = []
   let gone: string | null = null

@@ -1,7 +1,7 @@
 /**
- * The two ways in which yardsticks write requests and replies: the store's own codec, and fields at fixed
- * offsets, the cheapest that a Node process can do. Both travel in the frames of the native protocol. Each
- * frame of requests is answered by one frame of replies, in the same order.
+ * The two encodings of the baseline servers: the store's own codec, and fields at fixed offsets, which is the
+ * cheapest encoding in Node.js. Both use the frames of the native protocol. Each frame of requests is
+ * answered by one frame of replies, in the same order.
  */
 import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import {
@@ -15,9 +15,9 @@ import { asChainId, asKey, asMillis, asSeq, NO_SEQ } from '../../../protocol/ids
 
 /** Gathers the requests or the replies of one frame. */
 interface Writer {
-  /** Adds a request, or a reply, which has no key. A read, and the reply to a write, have no value. */
+  /** Adds a request or a reply. A reply has no key. A read and the reply to a write have no value. */
   put(key: string, value: Uint8Array | null): void
-  /** @returns a frame with all that was added since the last time. */
+  /** @returns a frame with everything that was added since the last call. */
   take(): Uint8Array
 }
 
@@ -76,7 +76,10 @@ const fields: Codec = {
   },
 }
 
-/** A message is the bytes of its key and of its value, key and value. -1 stands for no value. */
+/**
+ * A message consists of the key's length, the value's length, the key and the value. The length -1 means no
+ * value.
+ */
 const HEADER_BYTES = 8
 
 class FixedWriter implements Writer {

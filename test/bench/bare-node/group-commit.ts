@@ -1,8 +1,8 @@
 import { closeSync, fdatasync, openSync, writeSync } from 'node:fs'
 
 /**
- * A file that reports how much of what was appended is on the disk: one fdatasync for all that arrived during
- * the one before.
+ * An append-only file with group commit: one fdatasync covers all appends that arrived during the previous
+ * one. It reports how many appends are durable.
  */
 export class GroupCommit {
   readonly #fd: number

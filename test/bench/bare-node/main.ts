@@ -1,7 +1,7 @@
 /**
- * The yardstick for our throughput: Node.js processes that do the work of a store without any protocol,
- * recovery or exactly-once. One process answers reads, and three in a row pass writes on. The load generator
- * is that of `catenary compare`.
+ * The baseline for our throughput: Node.js processes that do the work of a store without any protocol,
+ * recovery or exactly-once. One process answers reads, and a chain of three forwards writes. The load
+ * generator is that of `catenary compare`.
  *
  *     npm run bench:bare -- [SECONDS] [FOLDER]    # the logs are written below FOLDER
  */
@@ -38,14 +38,14 @@ try {
   rmSync(folder, { recursive: true })
 }
 
-/** @returns the median latency of a single operation, and the rates with more outstanding. */
+/** @returns the median latency of a single operation, and the throughput with many operations in flight. */
 async function measure(
   { readPercent, processes, isDurable }: (typeof CASES)[number],
   codec: CodecName,
 ): Promise<string[]> {
   const children: ChildProcess[] = []
   let port = 0
-  // The last process of the row starts first, because each one connects to the one behind it.
+  // The last process of the chain starts first, because each process connects to its successor.
   for (let i = 0; i < processes; i++) {
     const file = isDurable ? join(folder, `log-${i}`) : null
     const shape: BareShape = { codec, port: 0, next: i === 0 ? null : port, file }

@@ -56,7 +56,7 @@ ARSET array 100000 far
 ARINSERT inserted-array a b
 VADD vectors VALUES 2 1 2 a
 END
-# A replica that cannot reach its master keeps what has expired.
+# A replica that cannot reach its master keeps its expired keys.
 cli <<'END'
 HSET small-expired a 1 b 2
 HSET large-expired a 1 b 2 c 3 d 4 e 5

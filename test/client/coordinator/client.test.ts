@@ -186,7 +186,7 @@ describe('requests', () => {
     expect(() => open({ servers: 'a:b' })).toThrow(coded('BAD_ARGUMENTS'))
     expect(() => open({ chroot: 'x' })).toThrow(coded('BAD_ARGUMENTS'))
     await expect(async () => open().getData('x')).rejects.toEqual(coded('BAD_ARGUMENTS'))
-    // Cut to the 32 bits of the protocol, it would mean any version.
+    // Truncated to the protocol's signed 32 bits, this number would be -1, which means "any version".
     await expect(async () => open().setData('/x', null, 2 ** 32 - 1)).rejects.toEqual(coded('BAD_ARGUMENTS'))
   })
 })

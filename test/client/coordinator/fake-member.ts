@@ -12,7 +12,7 @@ import {
 } from '../../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, Stat } from '../../../protocol/zookeeper/records.ts'
 
-/** A queue that is waited on. */
+/** A queue whose reader can wait for the next item. */
 class Inbox<Item> {
   readonly #items: Item[] = []
   readonly #waiting: ((item: Item) => void)[] = []
@@ -34,12 +34,12 @@ class Inbox<Item> {
   }
 }
 
-/** A member of an ensemble that says just what a test tells it to. */
+/** A fake coordinator that sends only what the test tells it to send. */
 export class FakeMember {
   readonly connections = new Inbox<FakeConnection>()
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
-  /** Answers pings by itself; off to play dead. */
+  /** Whether pings are answered automatically. Set it to false to simulate a dead member. */
   answersPings = true
 
   private constructor() {
@@ -62,7 +62,7 @@ export class FakeMember {
     return typeof address === 'object' && address ? `127.0.0.1:${address.port}` : ''
   }
 
-  /** The next connection, its first packet answered. */
+  /** Accepts the next connection, and answers its first packet. */
   async accept(answer: Partial<{ timeoutMs: number; sessionId: bigint; short: boolean }> = {}) {
     const connection = await this.connections.next()
     const request = await connection.connectRequest
@@ -121,7 +121,7 @@ export class FakeConnection {
     this.#socket.write(bytes)
   }
 
-  /** Everything that is written meanwhile arrives in one piece. */
+  /** Sends everything that `write` writes as one chunk. */
   inOnePiece(write: () => void): void {
     this.#socket.cork()
     write()

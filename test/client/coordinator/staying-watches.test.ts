@@ -35,7 +35,7 @@ test('calls back again and again, each callback once for an event', async () => 
   const { created, childrenChanged, dataChanged } = EVENT_TYPES
   for (const type of [created, dataChanged]) connection.notify(type, '/app/p')
   connection.notify(created, '/app/p/below')
-  connection.notify(childrenChanged, '/app/p') // missing at Apache ZooKeeper with a recursive watch
+  connection.notify(childrenChanged, '/app/p') // Apache ZooKeeper omits this for a recursive watch
   connection.notify(created, '/app/pp')
   await expect
     .poll(() => events)
@@ -79,7 +79,7 @@ test('is set again at the next member, until it is stopped', async () => {
   two.destroy()
   const three = await member.accept()
   const later = client.sync('/')
-  const { xid: last } = await three.next('sync') // nothing is left to be set again
+  const { xid: last } = await three.next('sync') // no watch is left to register again
   three.reply(last, 9, { type: 'sync', path: '/app' })
   await later
   expect(events).toHaveLength(1)

@@ -11,7 +11,7 @@ const delegation = { ms: 1_000, recalls: 0 }
 const caching = (options: ConstructorParameters<typeof Driver>[0] = {}) =>
   Driver.knowing(map, { cache, ...options })
 
-/** Reads a key from a replica, which delegates it. @returns the request. */
+/** Reads a key from a replica, which grants a delegation (the right to cache it). @returns the request. */
 function fetch(driver: Driver, key = 'k') {
   driver.get({ key })
   const sent = driver.takeOne()

@@ -18,7 +18,7 @@ type Timeless<Union> = Union extends unknown ? Omit<Union, 'nowMs'> : never
 export class Driver implements ClientOutbox {
   readonly state: ClientState
   nowMs = 1_000
-  /** What has been sent and was not taken by `take` yet. */
+  /** The sent messages that `take` has not returned yet. */
   sent: Sent[] = []
   addresses: string[] = []
   released: string[] = []
@@ -46,7 +46,7 @@ export class Driver implements ClientOutbox {
     })
   }
 
-  /** A client that knows this map, and has nothing under way. */
+  /** Creates a client that knows this cluster map and has no request in flight. */
   static knowing(map: ClusterMap, options: ConstructorParameters<typeof Driver>[0] = {}): Driver {
     const driver = new Driver(options)
     driver.step({ type: 'start' })
@@ -57,7 +57,7 @@ export class Driver implements ClientOutbox {
     return driver
   }
 
-  /** A client whose session on the only chain is open: its id is `session`. */
+  /** Creates a client with an open session on the only chain. The session's id is `session`. */
   static inSession(
     map: ClusterMap,
     session = 100,
@@ -74,7 +74,7 @@ export class Driver implements ClientOutbox {
     step(this.state, { ...event, nowMs: asMillis(this.nowMs) } as ClientEvent, this)
   }
 
-  /** Lets time pass, with a tick at its end. */
+  /** Advances the clock, and then delivers a tick. */
   after(ms: number): void {
     this.nowMs += ms
     this.step({ type: 'tick' })
@@ -131,14 +131,14 @@ export class Driver implements ClientOutbox {
     return id
   }
 
-  /** What was sent since the last call. */
+  /** Returns the messages that were sent since the last call. */
   take(): Sent[] {
     const { sent } = this
     this.sent = []
     return sent
   }
 
-  /** The only thing that was sent since the last call. */
+  /** Returns the message that was sent since the last call. There must be exactly one. */
   takeOne(): Sent {
     const [first, ...others] = this.take()
     if (first === undefined || others.length > 0)
@@ -146,7 +146,7 @@ export class Driver implements ClientOutbox {
     return first
   }
 
-  /** What was sent since the last call, but for requests for a map. */
+  /** Returns the messages that were sent since the last call, except requests for the cluster map. */
   takeRequests(): Sent[] {
     return this.take().filter(({ message }) => message.type !== 'map-request')
   }
@@ -155,7 +155,7 @@ export class Driver implements ClientOutbox {
     this.step({ type: 'message', from, message })
   }
 
-  /** Takes the only thing that was sent, a write, and answers it. */
+  /** Takes the only sent message, which must be a write, and answers it. */
   written(version: number): Sent {
     const sent = this.takeOne()
     this.reply(sent.to, {
@@ -166,7 +166,7 @@ export class Driver implements ClientOutbox {
     return sent
   }
 
-  /** @param options.delegation - absent: the client may not repeat the answer. */
+  /** @param options.delegation - without it, the client may not cache the answer. */
   answerRead(sent: Sent, options: { at?: number; committed?: boolean; delegation?: Delegation } = {}): void {
     const { at = 1, committed = true, ...delegated } = options
     const result = { type: 'values', values: [null], committed, at: asSeq(at), ...delegated } as const
@@ -208,7 +208,10 @@ export class Driver implements ClientOutbox {
     if (this.results.has(id) || this.errors.has(id)) throw new Error(`operation ${id} was settled twice`)
   }
 
-  /** How an operation ended: its error's code and outcome, or the type of its result, or that it has not. */
+  /**
+   * Describes the state of an operation: its error's code and outcome, the type of its result, or that it is
+   * pending.
+   */
   ending(id: number): string {
     const error = this.errors.get(id)
     if (error !== undefined) return `${error.code} ${error.outcome}`

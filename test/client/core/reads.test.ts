@@ -8,7 +8,10 @@ const chain = fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })
 const map = fakeMap([chain])
 const weak = { type: 'eventual' } as const
 
-/** Where so many reads go, one after another, each answered after so many milliseconds. */
+/**
+ * Runs reads one after another, each answered after a given delay. Returns the servers that they were sent
+ * to.
+ */
 function targets(
   driver: Driver,
   policy: ReadPolicy,
@@ -136,7 +139,7 @@ describe('retries', () => {
     expect(second?.to).not.toBe(first?.to)
     if (first !== undefined) driver.answerRead(first)
     expect(driver.ending(id)).toBe('values')
-    if (second !== undefined) driver.answerRead(second) // too late, and nobody minds
+    if (second !== undefined) driver.answerRead(second) // this late answer is ignored
   })
 
   test('the deadline ends it, naming what was tried', () => {
@@ -264,7 +267,9 @@ describe('the map', () => {
     ).toEqual(['map-request', 'read'])
   })
 
-  /** Lets a second pass without any operation. @returns whom the client asks for a map. */
+  /**
+   * Lets a second pass without any operation. @returns the servers that the client asks for the cluster map.
+   */
   function idle(driver: Driver, answering: readonly string[]): string[] {
     driver.nowMs += 1_000
     driver.step({ type: 'slow-tick' })

@@ -15,7 +15,7 @@ const mapWith = (owner: 'c0' | 'c1', epoch: number) =>
   )
 const NEVER = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
 
-/** Describes a write that was sent: its server, its command, its session and number, and what it follows. */
+/** Describes a sent write: its server, command, session and number, and the write that must precede it. */
 function textOf({ to, message }: Sent): string {
   if (message.type !== 'write') return message.type
   const { command, identity } = message
@@ -23,7 +23,7 @@ function textOf({ to, message }: Sent): string {
   return `${to} ${command.type}${number}${identity?.after === undefined ? '' : ` after ${identity.after}`}`
 }
 
-/** Takes what was sent, and checks it. */
+/** Takes the sent messages, and compares them with the expected texts. */
 function sent(driver: Driver, ...texts: string[]): [Sent, Sent, Sent] {
   const all = driver.takeRequests()
   expect(all.map(textOf)).toEqual(texts)
@@ -142,7 +142,9 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
 })
 
 describe('WriteOrder: slots that move', () => {
-  /** The first write is in doubt at c0, and the second was refused there. Then their slot moves to c1. */
+  /**
+   * The outcome of the first write at c0 is unknown, and c0 refused the second. Then their slot moves to c1.
+   */
   function settling(): { driver: Driver; settle: Sent } {
     const driver = Driver.inSession(mapWith('c0', 1))
     driver.put()

@@ -29,7 +29,7 @@ describe('exactly-once sessions', () => {
   })
 
   test('answeredBelow is the lowest unanswered number', () => {
-    const driver = Driver.inSession(map) // has used number 1
+    const driver = Driver.inSession(map) // request number 1 is already used
     for (let i = 0; i < 3; i++) driver.put()
     const [second, third, fourth] = driver.take()
     const answer = (sent: typeof second) =>
@@ -51,7 +51,7 @@ describe('exactly-once sessions', () => {
 
   test('a retry keeps its identity and goes to the new head', () => {
     const driver = Driver.inSession(map)
-    driver.nowMs += 1_000 // the map that it has is not fresh
+    driver.nowMs += 1_000 // the client's cluster map is now old
     const id = driver.put()
     const first = driver.takeOne()
     driver.down('n1')
@@ -83,7 +83,7 @@ describe('exactly-once sessions', () => {
     const retry = driver.takeOne()
     expect(identityOf(retry)).toEqual(identityOf(first))
     expect(retry.to).toBe('n1')
-    // The answer to the first try is as good as one to the second.
+    // The client accepts the answer to the first attempt, although it has already retried.
     driver.reply('n1', {
       type: 'write-reply',
       call: first.message.call,
@@ -327,7 +327,7 @@ describe('slots that move', () => {
     expect(driver.ending(id)).toBe('written')
   })
 
-  /** Sends a write twice without an answer to the first try, and lets its slot move meanwhile. */
+  /** Sends a write, leaves it unanswered so that the client retries, and moves its slot meanwhile. */
   function inDoubt(): { driver: Driver; id: ReturnType<Driver['put']> } {
     const driver = Driver.inSession(before)
     const id = driver.put()

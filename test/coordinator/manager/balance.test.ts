@@ -5,7 +5,7 @@ import { World } from './world.ts'
 
 const SEEDS = 60
 const ROUNDS_MAX = 600
-/** A manager that has moved nothing for so many rounds will move nothing more. */
+/** After this many rounds without a move, the manager is considered finished. */
 const QUIET_ROUNDS = 25
 
 const configsOf = (world: World): ChainConfig[] =>
@@ -19,7 +19,7 @@ const layoutOf = (world: World) =>
 const isCalm = ({ members, joining, yielding }: ChainConfig) =>
   joining === null && !yielding && members.every(({ serving, leaving }) => serving && !leaving)
 
-/** Pairs of members that share a zone, over all chains. */
+/** Counts the pairs of members that share a zone, over all chains. */
 const sharedZones = (world: World) =>
   configsOf(world).reduce((sum, { members }) => {
     const zones = new Set(members.map(({ server }) => world.server(server)?.zone))
@@ -30,7 +30,9 @@ function rounds(world: World, count: number): void {
   for (let i = 0; i < count; i++) world.healthyRound()
 }
 
-/** Chains that were created on few servers, and perhaps upgraded since, so that they are spread badly. */
+/**
+ * Creates an unbalanced cluster: its chains were created on few servers, and may have been upgraded since.
+ */
 function crookedWorld(seed: number): World {
   const rng = new Rng(seed)
   const serverCount = 3 + rng.below(5)
@@ -55,7 +57,7 @@ function crookedWorld(seed: number): World {
   return world
 }
 
-/** Runs until nothing moves. Returns every layout in which the chains came to rest, in order. */
+/** Runs until nothing moves. Returns every stable layout of the chains, in order. */
 function balance(world: World, servingMin: number): string[] {
   const layouts = [layoutOf(world)]
   let zones = sharedZones(world)
@@ -79,7 +81,7 @@ function balance(world: World, servingMin: number): string[] {
   return layouts
 }
 
-/** The difference between the server with most of something, and the one with least. */
+/** Counts a role for each server, and returns the difference between the highest and the lowest count. */
 function gap(world: World, pick: (config: ChainConfig) => readonly (string | undefined)[]): number {
   const all = configsOf(world).flatMap(pick)
   const counts = world.servers.map(({ id }) => all.filter((server) => server === id).length)

@@ -9,7 +9,7 @@ import { type Chain, type Server, World } from './world.ts'
 const SEEDS = process.env['CATENARY_TEST_LONG'] === undefined ? 200 : 500
 const STEPS = 500
 
-/** The rules, checked against what is true and not against what the manager believed. */
+/** Checks a manager's write against the real state of the world, not against the manager's view. */
 function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs: number): void {
   const { config: after, step } = proposal
   const before = chain.config
@@ -45,7 +45,7 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
       step === 'return' &&
       servingMembers(before).some((m) => m.server === member.server) &&
       (seed !== undefined || isUnused(before))
-    // The view may be so old that its server has died, or even lost its disk, since it was looked at.
+    // The manager's view may be stale: the server may have died since, or even lost its disk.
     const server = world.server(member.server)
     if (step === 'return' && !(server?.up && server.registered === member.incarnation)) continue
     expect(handedOff || returns, `HandoffBeforeServing: ${where}`).toBe(true)
@@ -62,7 +62,7 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
   if (step === 'drop-gone') expect(world.nowMs - electedAtMs, `grace: ${where}`).toBeGreaterThanOrEqual(6_000)
 }
 
-/** Each member of the serving set holds each committed write, unless somebody wiped its disk. */
+/** Checks that every serving member has every committed write, unless its disk was wiped. */
 function checkData(world: World, wiped: ReadonlySet<string>): void {
   for (const [id, chain] of world.chains) {
     for (const member of chain.config ? servingMembers(chain.config) : []) {
@@ -78,12 +78,13 @@ function checkData(world: World, wiped: ReadonlySet<string>): void {
 }
 
 /**
- * Checks the recovery after all coordinators are lost, when some of the servers can be asked. Every server
- * that may serve by the result has each committed write. Chains that an operator has reset are left out.
- * @returns how often there was no doubt.
+ * Checks the recovery after all coordinators are lost, when only some servers are reachable. Every server
+ * that the recovery allows to serve must have every committed write. Chains that an operator has reset are
+ * skipped.
+ * @returns how often the recovery had an unambiguous result.
  */
 function checkRecovery(world: World, wiped: ReadonlySet<string>, step: number): number {
-  // Do not use the world's random numbers, so that its story stays the same.
+  // Do not draw from the world's rng, because that would change the rest of the run.
   const rng = Math.imul(world.options.seed * STEPS + step, 0x9e3779b1) >>> 8
   const heard = world.servers
     .filter((_, i) => ((rng >>> (2 * i)) & 3) > 0)
@@ -143,7 +144,7 @@ function randomEvent(world: World, wiped: Set<string>, faults: (fault: string) =
   else if (rng === 991 && faults('add-chain')) world.chainCount = Math.min(5, world.chainCount + 1)
   else if (rng < 965 && faults('move-head')) world.heads.set(chainId, server.id)
   else if (rng < 972 && faults('fail')) {
-    // Mostly those who are just coming: a chain has few of them, for a short time.
+    // Prefer a member that is still joining. Such members are rare, so a random choice would seldom hit one.
     const newcomer = world.chains.get(chainId)?.config?.members.find((m) => !m.serving)
     const ill = newcomer && rng > 960 ? world.server(newcomer.server)?.replicas.get(chainId) : replica
     if (ill) ill.failed = true
@@ -158,7 +159,7 @@ function randomEvent(world: World, wiped: Set<string>, faults: (fault: string) =
   }
 }
 
-/** After a wipe that took the last copy, only the operator can go on. */
+/** Resets each chain whose last copy was wiped, as an operator would have to do. */
 function resetWhereLost(world: World): void {
   for (const [id, chain] of world.chains) {
     const { config } = chain
@@ -201,7 +202,7 @@ function runSeed(seed: number, totals: Record<string, number>): void {
   const wiped = new Set<string>()
   world.onWrite = (chain, proposal, electedAtMs) => {
     checkWrite(world, chain, proposal, electedAtMs)
-    // What seeds a chain by order is the new truth, whatever was wiped before.
+    // After a reset, the chosen server's data is authoritative, so earlier wipes no longer matter.
     if (proposal.step === 'reset')
       for (const key of wiped) if (key.startsWith(`${proposal.chain}/`)) wiped.delete(key)
   }
@@ -236,7 +237,7 @@ describe('the planner in a hostile world', () => {
         throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error })
       }
     }
-    // The walk must have been where it hurts.
+    // The random walk must have reached the difficult steps.
     const steps = [
       'create',
       'join',

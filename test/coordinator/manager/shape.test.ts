@@ -23,7 +23,7 @@ describe('more or fewer members', () => {
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4 n5*') })).toBe('nothing: ')
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3 n4-')
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3') })).toBe('nothing: ')
-    // A server that is to be drained goes first.
+    // A server that is being drained leaves first.
     expect(next({ servers: five, chain, drains: ['n2'] })).toBe('leave: n1 n2- n3 n4 n5')
   })
 

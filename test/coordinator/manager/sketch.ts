@@ -50,7 +50,10 @@ export function server(
   return registration
 }
 
-/** `n1 n2* n3-`: `*` does not serve yet, `-` leaves; `n2@4` is incarnation 4 (else 1). */
+/**
+ * Builds a configuration from a text like `n1 n2* n3-`. `*` marks a member that does not serve yet, and `-`
+ * one that is leaving. `n2@4` means incarnation 4; the default is 1.
+ */
 export function config(epoch: number, members: string, joining: string | null = null): ChainConfig {
   const parsed = members.split(' ').map((text): Member => {
     const [, id = '', incarnation = '1', flags = ''] = /^(\w+)(?:@(\d+))?([*-]*)$/.exec(text) ?? []
@@ -96,7 +99,7 @@ export interface ViewSketch {
   readonly servers: readonly ServerRegistration[]
   readonly chain?: ChainConfig
   readonly reports?: readonly ReplicaReport[]
-  /** `n1!`: at once. */
+  /** The servers to drain. `n1!` means: drain n1 at once. */
   readonly drains?: readonly string[]
   readonly silent?: readonly string[]
   readonly reset?: ChainView['reset']
@@ -144,7 +147,7 @@ export const view = (sketch: ViewSketch): ManagerView => ({
   silent: new Set((sketch.silent ?? []).map(asServerId)),
 })
 
-/** What comes out for c0, as `step: members`. */
+/** Returns the planner's decision for c0, as `step: members`. */
 export function next(sketch: ViewSketch, state = newPlannerState()): string {
   const { proposals, waiting, refusedResets, endedMoves } = plan(view(sketch), state)
   const [proposal] = proposals

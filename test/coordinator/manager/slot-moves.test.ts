@@ -203,7 +203,7 @@ describe('a chain that is not wanted', () => {
     chain(C1, [ALL], { moved: { number: 1, with: C0 } }),
   ]
   const heard = [took('n1', 5), took('n2', 5)]
-  /** Plans now, and once more when the chain has lingered. */
+  /** Returns the steps that are planned now, and those that are planned after `lingerMs`. */
   function steps(view: ManagerView) {
     const state = newPlannerState()
     return [0, state.limits.lingerMs].map((ms) =>

@@ -20,7 +20,7 @@ import {
 } from '../../../protocol/ids.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
-/** What one replica has in memory: the epoch that it obeys, and whether it answers. */
+/** A replica's state in memory: the configuration that it follows, and whether it answers requests. */
 interface Replica {
   config: ChainConfig
   answers: boolean
@@ -31,15 +31,15 @@ export interface Server {
   readonly id: ServerId
   readonly zone: string
   up: boolean
-  /** Number of the present process, or of the last one. */
+  /** The incarnation of the running process, or of the last process if the server is down. */
   incarnation: number
   /** The incarnation whose ephemeral znode exists. */
   registered: number | null
   draining: boolean
-  /** Survives everything but a wipe. `last` counts committed writes that it holds. */
+  /** The durable state, which only a wipe destroys. `last` counts the committed writes on this disk. */
   readonly disk: Map<ChainId, { epoch: Epoch; last: number }>
   readonly replicas: Map<ChainId, Replica>
-  /** The newest configuration that it has obeyed, as its disk keeps it. */
+  /** The newest configuration that the server has applied for each chain. It is stored on disk. */
   readonly memory: Map<ChainId, ChainConfig>
 }
 
@@ -48,7 +48,10 @@ export interface Chain {
   version: number
   readonly history: ChainConfig[]
   readonly reports: Map<ServerId, ReplicaReport>
-  /** Facts, `server/incarnation/epoch`: was handed off to; stopped answering. */
+  /**
+   * Keys are `server/incarnation/epoch`. The sets record which replicas got a handoff, and which stopped
+   * answering.
+   */
   readonly handoffs: Set<string>
   readonly silences: Set<string>
   committed: number
@@ -57,7 +60,7 @@ export interface Chain {
   resetEpoch: number
 }
 
-/** A manager at some stage of its round: other things happen between any two stages. */
+/** A manager in the middle of its round. Other events can happen between any two stages of a round. */
 interface Manager {
   state: PlannerState
   electedAtMs: number
@@ -92,7 +95,7 @@ export class World {
   /** Whether there is an order to balance, and whether the manager balances by itself. */
   balance = false
   autoBalance = false
-  /** The size of each chain, as all servers tell it. */
+  /** The size of each chain in bytes, as every server reports it. */
   bytes: Record<string, number> = {}
   readonly managers: Manager[]
   readonly counts: Record<string, number> = {}
@@ -133,7 +136,7 @@ export class World {
     server.replicas.clear()
   }
 
-  /** The coordinator lets the session go. A process that is up may notice much later. */
+  /** Expires a server's session. A running process may notice this much later. */
   expire(server: Server): void {
     server.registered = null
     for (const chain of this.chains.values()) chain.reports.delete(server.id)
@@ -145,7 +148,9 @@ export class World {
     server.memory.clear()
   }
 
-  /** Starts, or notices that its session has ended: in both cases a new incarnation. */
+  /**
+   * Registers a new incarnation. A server does this when it starts, or notices that its session has expired.
+   */
   register(server: Server): void {
     if (server.up && server.registered === server.incarnation) return
     this.expire(server)
@@ -173,7 +178,7 @@ export class World {
     if (member) server.disk.set(chainId, { epoch: config.epoch, last: held?.last ?? 0 })
   }
 
-  /** What a replica has to say in the epoch that it obeys. */
+  /** Lets a replica send the report that its current configuration requires. */
   act(server: Server, chainId: ChainId): void {
     const chain = this.chains.get(chainId)
     const replica = server.replicas.get(chainId)
@@ -218,7 +223,7 @@ export class World {
       ?.reports.set(server.id, { server: server.id, incarnation, epoch, state, suspects })
   }
 
-  /** How far a replica is, if it runs, answers and obeys just this configuration. */
+  /** Returns the number of writes that a replica has, if it runs, answers and is in exactly this epoch. */
   #obeying(id: ServerId, incarnation: Incarnation, config: ChainConfig): number | undefined {
     const server = this.server(id)
     const replica =
@@ -228,14 +233,13 @@ export class World {
   }
 
   /**
-   * Commits a write in an epoch, even an old one, if all members of that epoch take part: they have it on
-   * disk.
+   * Commits a write in an epoch, even an old one, if all members of that epoch take part and store the write.
    */
   commit(chainId: ChainId): void {
     const chain = this.chains.get(chainId)
     const config = chain && this.pick(chain.history.slice(-3))
     if (!chain || !config || config.epoch < chain.resetEpoch) return
-    if (isUnused(config)) return // no key belongs to it yet
+    if (isUnused(config)) return // the chain has no keys yet
     for (const { server: id, incarnation } of config.members) {
       const server = this.server(id)
       const replica =
@@ -302,7 +306,7 @@ export class World {
       const times = { nowMs: asMillis(this.nowMs), electedAtMs: asMillis(manager.electedAtMs) }
       const seen = { ...view, ...times }
       const next = plan(seen, manager.state)
-      // Now and then: it is as dear as the plan itself.
+      // Check only every sixteenth plan, because the check costs as much as planning.
       if (this.#plans++ % 16 === 0 && isAtRest(seen, manager.state, next)) checkRest(seen, manager.state)
       manager.proposals = [...next.proposals]
       for (const { chain } of next.endedMoves) {
@@ -356,7 +360,7 @@ export class World {
     return registered
   }
 
-  /** The dead say nothing; of the living some have not come to it yet. */
+  /** Returns the registered servers that have not answered: all dead ones, and some random slow ones. */
   #silent(): Set<ServerId> {
     const registered = this.servers.filter((server) => server.registered !== null)
     const silent = registered.filter(
@@ -365,7 +369,7 @@ export class World {
     return new Set(silent.map(({ id }) => id))
   }
 
-  /** The compare-and-set; `checkWrite` of the test sees each one that succeeds. */
+  /** Writes a proposal with compare-and-set. The test's `checkWrite` checks every successful write. */
   write(proposal: Proposal, electedAtMs: number): void {
     const chain: Chain = this.chains.get(proposal.chain) ?? {
       config: null,
@@ -400,7 +404,7 @@ export class World {
 
   // ---- healing ----
 
-  /** Ends all faults, and then runs rounds in which every part does the right thing. */
+  /** Ends all faults, and then runs rounds in which every part works correctly. */
   heal(): void {
     this.drains.clear()
     this.heads.clear()
@@ -431,7 +435,7 @@ export class World {
   }
 }
 
-/** Checks that a manager that rests until the tree changes misses nothing, however long that takes. */
+/** Checks that a manager misses nothing if it sleeps until the tree changes, however long that takes. */
 function checkRest(view: ManagerView, state: PlannerState): void {
   const memory = { ...state, suspicions: new Map(), backoffs: new Map(), demotions: new Map(state.demotions) }
   const later = plan({ ...view, nowMs: asMillis(view.nowMs + LONG_MS) }, memory)
@@ -439,5 +443,5 @@ function checkRest(view: ManagerView, state: PlannerState): void {
     throw new Error(`at rest, and later there is something to do: ${JSON.stringify(later)}`)
 }
 
-/** Longer than everything that the planner waits for. */
+/** Longer than every timeout of the planner. */
 const LONG_MS = 10_000_000

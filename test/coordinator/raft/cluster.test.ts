@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { Cluster } from './cluster.ts'
 
-/** Safety under faults, then progress without. To repeat one seed: `run(size, seed, spare)`. */
+/**
+ * Checks safety under faults, and then progress without faults. To repeat one seed: `run(size, seed, spare)`.
+ */
 function run(size: number, seed: number, spare = 0): Cluster {
   const cluster = new Cluster(seed, size, spare)
   try {

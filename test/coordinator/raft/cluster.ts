@@ -1,7 +1,8 @@
 /**
- * A small world for the core: a network that loses, repeats, reorders, delays and digs out ancient messages;
- * disks that lose what was not durable; state machines that compact. Every choice comes from one seed. The
- * simulator's observer checks the five properties of Raft (Figure 3) after every step.
+ * A small simulation for the Raft core. The network loses, duplicates, reorders and delays messages, and
+ * replays very old ones. Disks lose what was not durable. State machines compact their logs. Every choice
+ * comes from one seed. The simulator's observer checks the five properties of Raft (Figure 3) after every
+ * step.
  */
 
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
@@ -45,11 +46,13 @@ interface Node extends CoordinatorView {
   applied: LogIndex
   digest: number
   incarnation: number
-  /** How fast its clock goes: a leader with a slow clock leads on while others have elected the next one. */
+  /**
+   * The speed of the member's clock. A leader with a slow clock keeps leading after a new leader is elected.
+   */
   rate: number
 }
 
-/** What each seed draws anew, so that some runs are without some faults. */
+/** The fault rates. Each seed draws its own, so that some kinds of fault are off in some runs. */
 export interface Faults {
   readonly loss: number
   readonly repeat: number
@@ -59,7 +62,7 @@ export interface Faults {
   readonly cut: number
   readonly compact: number
   readonly transfer: number
-  /** How often somebody is added, promoted, demoted or removed. */
+  /** How often a member is added, promoted, demoted or removed. */
   readonly change: number
 }
 
@@ -87,15 +90,15 @@ export class Cluster {
   /** The digest of the state machine after each committed entry. */
   #digests: number[] = [0]
   #leaders = new Map<number, string>()
-  /** What was committed anywhere when each read began. */
+  /** For each read, the highest index that was committed on any member when the read began. */
   #reads = new Map<string, number>()
   #serial = 0
-  /** How much time passes between deliveries: more of it, more elections. */
+  /** How much time passes between deliveries. More time causes more elections. */
   readonly #haste: number
 
   readonly #founders: readonly string[]
 
-  /** `spare` members join and leave as the rng say; without any, nothing changes. */
+  /** `spare` additional members join and leave at random. With none, the membership never changes. */
   constructor(seed: number, size: number, spare = 0) {
     this.#rng = new Rng(seed)
     const rng = this.#rng
@@ -119,7 +122,7 @@ export class Cluster {
     this.#observer = new RaftObserver(view, (entry, who) => this.#onCommitted(entry, who))
   }
 
-  /** One random happening. */
+  /** Runs one random event. */
   turn(): void {
     const rng = this.#rng
     const node = this.#pick()
@@ -168,7 +171,7 @@ export class Cluster {
     throw new Error(`no progress in ${ticksMax} ticks: ${this.describe()}`)
   }
 
-  /** Delivers and flushes until nothing is on its way; between two ticks that must end. */
+  /** Delivers and flushes until no message is in flight. Without a tick, the messages must come to an end. */
   #settle(): void {
     for (let n = 0; n < 5000; n += 1) {
       if (this.#network.length > 0) this.#deliver()
@@ -185,7 +188,7 @@ export class Cluster {
       .sort((a, b) => b.member.raft.term - a.member.raft.term)[0]
   }
 
-  /** Somebody who believes to lead is asked for one more or one fewer voter or learner. */
+  /** Asks a member that believes it is the leader to add or remove one voter or learner. */
   #changeMembers(): void {
     const rng = this.#rng
     const leaders = this.nodes.filter(({ member }) => member.raft.role.type === 'leader')
@@ -212,7 +215,9 @@ export class Cluster {
       .join('; ')
   }
 
-  /** Cuts one member off, half of the time the leader if there is one, or ends the cut. */
+  /**
+   * Isolates one member, or ends the partition. Half of the time the member is the leader, if there is one.
+   */
   #cutOff(node: Node): void {
     const leader = this.nodes.find(({ member }) => member.raft.role.type === 'leader')
     const alone = this.#rng.chance(0.5) ? (leader ?? node) : node
@@ -281,7 +286,7 @@ export class Cluster {
     if (this.#network.length > 300) this.#network.splice(this.#rng.below(300), 1)
   }
 
-  /** Some of what is pending reaches some disks. */
+  /** Makes some pending writes durable on some members. */
   #flushSome(): void {
     for (const node of this.nodes)
       if (node.member.up && this.#rng.chance(0.6))
@@ -302,7 +307,7 @@ export class Cluster {
     const { member } = node
     const survive = this.#rng.below(member.pending.length + 1)
     const torn = member.pending[survive]
-    // The snapshot is stored, and the log behind it not yet dropped.
+    // A crash in the middle of an install: the snapshot is stored, but the old log is not deleted yet.
     if (torn?.type === 'install' && this.#rng.chance(0.5))
       member.disk = withSnapshot(member.disk, torn.snapshot, true)
     member.start(survive)
@@ -401,7 +406,7 @@ export class Cluster {
     node.digest = digest
   }
 
-  /** The observer believes what the cores call durable. Here the disks themselves are asked. */
+  /** The observer trusts what the cores report as durable. This check looks at the disks themselves. */
   #onCommitted(entry: LogEntry, who: string): void {
     const voters = this.nodes.find(({ id }) => id === who)?.raft?.voters ?? []
     const disks = this.nodes.filter(({ id }) => voters.includes(id)).map(({ member }) => member.disk)
@@ -416,7 +421,7 @@ export class Cluster {
     this.counts.commits += 1
   }
 
-  /** No disk is wiped here, so not even two lives of one member may lead the same term. */
+  /** No disk is wiped here, so not even two incarnations of one member may lead the same term. */
   #checkElected({ id, incarnation }: Node, term: number): void {
     checkOnlyLeader(`${id}/${incarnation}`, term, this.#leaders.get(term))
     this.#leaders.set(term, `${id}/${incarnation}`)

@@ -23,8 +23,8 @@ const SILENT: RaftOutbox = {
 }
 
 describe('term, vote and log never change unless something is persisted (Raft, Figure 2; AckAfterDurable)', () => {
-  // Every step of every test here goes through `Member`, which compares; this shows that the comparison sees
-  // a forgotten persist.
+  // In all these tests, `Member` compares the persistent state before and after each step. The cases below
+  // show that this comparison detects a missing persist.
   const forgetful = (terms: readonly number[], act: (member: Member) => void) => () => {
     const member = new Member({ disk: diskOf(2, terms) })
     act(member)

@@ -1,4 +1,4 @@
-/** A list of entries against a plain array, over random operations. */
+/** Compares the entry list with a plain array under random operations. */
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import { EntryList, PACKED_TOGETHER } from '../../../coordinator/raft/entry-list.ts'
@@ -56,7 +56,7 @@ test.each([1, 2, 3, 4])('is what an array would be: seed %i', (seed) => {
       expect(entry === null ? undefined : gist(entry)).toEqual(model[position] && gist(model[position]))
     }
   }
-  // Whatever was given out before is as it was then.
+  // Entries that the list returned earlier must be unchanged.
   for (const { entries, gists } of given) expect(entries.map(gist)).toEqual(gists)
 })
 

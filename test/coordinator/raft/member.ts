@@ -22,7 +22,7 @@ export const A = asMemberId('a')
 export const B = asMemberId('b')
 export const C = asMemberId('c')
 
-/** One member whose effects a test looks at. */
+/** One Raft member whose effects a test inspects. */
 export class Member extends RaftNode {
   constructor({ self = 'a', voters = ['a', 'b', 'c'], limits, ...options }: MemberOptions = {}) {
     super({
@@ -46,7 +46,7 @@ export class Member extends RaftNode {
     return this.step({ type: 'message', from, message })
   }
 
-  /** Everything that was written so far reaches the disk. */
+  /** Makes all writes so far durable. */
   durable(): Effects {
     return new Effects(this.sync().all)
   }
@@ -70,7 +70,7 @@ export class Member extends RaftNode {
 }
 
 export class Effects extends RaftEffects {
-  /** Messages of one type, with the receiver and the write that each waits for. */
+  /** Returns the sent messages of one type, each with its receiver and the disk write that it waits for. */
   sent<Type extends RaftMessageType>(type: Type, to?: MemberId) {
     return this.of('send').flatMap((effect) =>
       isOfType(effect.message, type) && (to === undefined || effect.to === to)
@@ -102,7 +102,10 @@ export const logOf = (...terms: number[]): LogEntry[] =>
     command: bytesOf(`t${term}i${n + 1}`),
   }))
 
-/** The disk of a member that was in this term, with a log of these terms and further entries behind it. */
+/**
+ * Builds a member's disk: its current term, a log with entries of these `terms`, and `more` entries after
+ * them.
+ */
 export const diskOf = (term: number, terms: readonly number[], ...more: LogEntry[]): RaftDisk => ({
   ...EMPTY_DISK,
   hardState: { term: asTerm(term), votedFor: null },
@@ -114,7 +117,7 @@ export function elect(member: Member): Effects {
   const { raft } = member
   for (let n = 0; n < 100 && raft.role.type !== 'pre-candidate'; n += 1) {
     member.tick()
-    if (raft.role.type === 'candidate') break // alone it needs no pre-votes
+    if (raft.role.type === 'candidate') break // a single member needs no pre-votes
   }
   const others = raft.voters.filter((voter) => voter !== raft.self)
   for (const from of others) {

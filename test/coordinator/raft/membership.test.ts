@@ -14,7 +14,7 @@ const change = (member: Member, ...members: MemberRow[]): Effects =>
 const refused = (effects: Effects): (RejectReason | undefined)[] =>
   effects.of('rejected').map(({ reason }) => reason)
 
-/** This member holds all of the leader's log. */
+/** Tells the leader that the member `from` has its whole log. */
 function matched(leader: Member, from: MemberId): Effects {
   const { term, log } = leader.raft
   const outcome = { type: 'matched', index: log.last } as const
@@ -60,13 +60,13 @@ describe('a change of membership (Raft thesis §4.1)', () => {
   })
 
   test('a leader first commits an entry of its own term: else two changes, each unseen by the other, could both be committed', () => {
-    // S1 led term 1 and has appended the addition of d, which no other member has. S2, `a` here, was elected
-    // without it.
+    // S1 led term 1 and appended an entry that adds d. No other member has that entry. S2 (`a` here) was then
+    // elected.
     const leader = new Member()
     elect(leader)
     expect(refused(change(leader, voter(A), voter(B)))).toEqual(['change-pending'])
-    // Its first entry is on the disks of a and b. So the former leader can no longer be elected, and its
-    // uncommitted entries are void.
+    // The new leader's first entry is now on the disks of a and b. So the former leader can no longer be
+    // elected, and its uncommitted entries can never commit.
     matched(leader, B)
     expect(refused(change(leader, voter(A), voter(B)))).toEqual([])
   })
@@ -74,16 +74,16 @@ describe('a change of membership (Raft thesis §4.1)', () => {
   test('the story of that bug (Ongaro, raft-dev, July 2015) ends well', () => {
     const four = ['a', 'b', 'c', 'd']
     const E = asMemberId('e')
-    // 1. `a` leads term 1 and appends the addition of `e`, which reaches nobody else.
+    // 1. `a` leads term 1 and appends an entry that adds `e`. The entry reaches no other member.
     const command = encodeMembership([A, B, C, D, E].map(voter))
     const addition = { term: asTerm(1), index: asLogIndex(2), command }
     const a = new Member({ voters: four, disk: diskOf(1, [1], addition) })
-    // 2. c and d elect `b` in term 2, and it is asked to remove `a`. Without the rule, b and c, two of three,
-    // would commit that.
+    // 2. c and d elect `b` in term 2, and b is asked to remove `a`. Without the rule, b and c (two of three)
+    //    would commit the removal.
     const b = new Member({ self: 'b', voters: four, disk: diskOf(1, [1]) })
     elect(b)
     expect(refused(change(b, voter(B), voter(C), voter(D)))).toEqual(['change-pending'])
-    // 3. With it, three of four first hold b's first entry: d among them.
+    // 3. With the rule, three of the four members must first have b's first entry, and d is one of them.
     const d = new Member({ self: 'd', voters: four, disk: diskOf(1, [1]) })
     const { term, log } = b.raft
     d.receive(B, {
@@ -98,8 +98,8 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(matched(b, C).committed).toEqual([])
     expect(matched(b, D).committed).toEqual([1, 2])
     expect(refused(change(b, voter(B), voter(C), voter(D)))).toEqual([])
-    // 4. `a` comes back and wants to lead a, d and e, three of its five members. d refuses, so b's committed
-    // entry is safe.
+    // 4. `a` returns and needs the votes of a, d and e, three of its five members. d refuses, so b's
+    //    committed entry is safe.
     d.tick(100)
     const { lastTerm, last: lastIndex } = a.raft.log
     const request = { type: 'vote-request', term: asTerm(9), lastIndex, lastTerm, transfer: false } as const
@@ -167,7 +167,7 @@ describe('removal', () => {
     expect(effects.committed).toEqual([2])
     expect(effects.sent('timeout-now', B)).toHaveLength(1)
     expect(leader.raft.role.type).toBe('follower')
-    expect(leader.tick(100).of('send')).toEqual([]) // it never stands again
+    expect(leader.tick(100).of('send')).toEqual([]) // it never starts an election again
   })
 
   test('a removed member hears of it, and then of nothing more', () => {

@@ -181,11 +181,11 @@ describe('the wire form of messages', () => {
       fromWire([5, 4, 1, ...prev, 0, entries])
     expect(append([3, 2], 2, 4, null)).not.toBe(null)
     expect(append([3, 2], 2, 5, null)).toBe(null) // a gap
-    expect(append([3, 2], 1, 4, null)).toBe(null) // a falling term
+    expect(append([3, 2], 1, 4, null)).toBe(null) // a decreasing term
     expect(append([3, 2], 5, 4, null)).toBe(null) // a term beyond the leader's
     expect(append([3, 2], 2, 4)).toBe(null) // half an entry
   })
 })
 
-/** Decoded bytes are a Buffer: compare as such. */
+/** The decoder returns bytes as a Buffer, so convert them before comparing. */
 const asBuffer = (value: unknown) => (value instanceof Uint8Array ? Buffer.from(value) : value)

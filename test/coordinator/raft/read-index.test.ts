@@ -106,7 +106,7 @@ describe('ReadIndex at a follower', () => {
     const member = new Member(pending)
     follow(member, 1, 1)
     const [request] = read(member, 1).sent('read-index-request', B)
-    expect(read(member, 2).sent('read-index-request')).toEqual([]) // shares the next one
+    expect(read(member, 2).sent('read-index-request')).toEqual([]) // this read shares the next request
     if (request === undefined) throw new Error('not asked')
     const { incarnation, batch, term } = request.message
     const reply = { type: 'read-index-reply', term, incarnation, batch, index: asLogIndex(3) } as const
@@ -119,7 +119,7 @@ describe('ReadIndex at a follower', () => {
     const reached = follow(member, 1, 3)
     expect(reached.committed).toEqual([2, 3])
     expect(reached.all.at(-1)).toEqual({ type: 'read-ready', id: 1, index: 3 }) // after the commit
-    expect(member.receive(B, reply).of('read-ready')).toEqual([]) // repeated
+    expect(member.receive(B, reply).of('read-ready')).toEqual([]) // a duplicate reply
   })
 
   test('an ancient reply to an earlier incarnation of this process answers nothing', () => {

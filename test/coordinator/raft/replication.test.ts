@@ -41,7 +41,10 @@ const outcomeOf = (member: Member, message: AppendEntries) =>
   member.receive(B, message).sent('append-reply', B)[0]?.message.outcome
 const indexes = (entries: readonly LogEntry[] | undefined) => entries?.map((entry) => entry.index)
 
-/** What a follower with one log says to a leader with another, and where the leader then goes on. */
+/**
+ * Lets a follower reject an append from a leader with a different log. Returns the index at which the leader
+ * continues.
+ */
 function backUp(leaderTerms: readonly number[], followerTerms: readonly number[]): number {
   const follower = new Member({ disk: diskOf(7, followerTerms) })
   const prev = [leaderTerms.length, leaderTerms.at(-1) ?? 0] as const
@@ -155,7 +158,8 @@ describe('followers (Raft §5.3)', () => {
 
 describe('commit (Raft §5.4.2)', () => {
   test('Figure 8: an entry of an earlier term on a majority is not committed by counting, but with one of the own term', () => {
-    // S1 leads term 4 with the entry of term 2 that it once wrote; it gets that entry to a majority of five.
+    // S1 leads term 4 and still has its old entry of term 2. It replicates that entry to a majority of the
+    // five.
     const voters = ['a', 'b', 'c', 'd', 'e']
     const s1 = new Member({ voters, disk: diskOf(3, [1, 2]) })
     elect(s1)
@@ -182,7 +186,8 @@ describe('commit (Raft §5.4.2)', () => {
     elect(leader)
     matched(leader, B, 1)
     const effects = leader.propose('x')
-    expect(effects.sent('append-entries', B)[0]?.after).toBe(0) // it does not wait to send
+    // The leader sends without waiting for its own disk.
+    expect(effects.sent('append-entries', B)[0]?.after).toBe(0)
     expect(matched(leader, B, 2).committed).toEqual([])
     expect(leader.durable().committed).toEqual([2])
   })
@@ -304,7 +309,7 @@ describe('the pipeline (Raft thesis §10.2.1)', () => {
     const probe = conflict(leader, B, tooShort).sent('append-entries', B)
     expect(probe.map(({ message }) => [message.prevIndex, indexes(message.entries)])).toEqual([[1, [2, 3]]])
     expect(leader.leader.progress.get(B)?.mode.type).toBe('probing')
-    // Of the same loss
+    // A second rejection for the same lost message causes no second probe.
     expect(conflict(leader, B, { ...tooShort, prevIndex: asLogIndex(5) }).sent('append-entries')).toEqual([])
     expect(leader.propose('e').sent('append-entries', B)).toEqual([])
     const resumed = matched(leader, B, 3).sent('append-entries', B)

@@ -41,7 +41,7 @@ function compactedLeader(): Member {
   return leader
 }
 
-/** `b` says that its log is empty. */
+/** `b` reports that its log is empty. */
 const emptyLog = (leader: Member) =>
   leader.receive(B, {
     type: 'append-reply',
@@ -183,7 +183,7 @@ describe('InstallSnapshot, follower (Raft §7)', () => {
   test('late, repeated and ancient chunks change nothing', () => {
     const follower = new Member()
     follower.receive(B, chunk(meta, 0))
-    expect(follower.receive(B, chunk(meta, 12)).of('install')).toEqual([]) // one is missing
+    expect(follower.receive(B, chunk(meta, 12)).of('install')).toEqual([]) // an earlier chunk is missing
     follower.receive(B, chunk(meta, 6))
     const again = follower.receive(B, chunk(meta, 0))
     expect(again.of('install')).toEqual([])

@@ -68,7 +68,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
       [2, true],
       [2, true],
     ])
-    expect(member.receive(B, { type: 'timeout-now', term: asTerm(1) }).all).toEqual([]) // repeated
+    expect(member.receive(B, { type: 'timeout-now', term: asTerm(1) }).all).toEqual([]) // a duplicate message
   })
 
   test('timeout-now from anyone but the leader of this term is ignored', () => {

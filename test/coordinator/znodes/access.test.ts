@@ -36,7 +36,7 @@ const container = (path: string, flags = 4) =>
 const ttl = (path: string, ttlMs: bigint, flags = 5) =>
   ({ type: 'createTTL', path, data: null, acl: OPEN, flags, ttlMs }) as const
 
-/** /open, /open/child, /locked (ann alone), /locked/child, /ephemeral. */
+/** Creates a tree with /open, /open/child, /locked (only for the user ann), /locked/child and /ephemeral. */
 function furnished() {
   const world = openTree()
   for (const op of [create('/open'), create('/open/child'), create('/ephemeral', 1), create('/locked')])
@@ -49,7 +49,7 @@ function furnished() {
 describe('the first check that fails decides', () => {
   const BAD_ACL: Acl[] = [{ perms: 31, id: { scheme: 'nobody', id: 'x' } }]
   const rows: readonly (readonly [ZkErrorName, CommandOp])[] = [
-    // create: flags, path, ACL, parent, CREATE, full path, exists, ephemeral parent
+    // create checks, in order: flags, path, ACL, parent, CREATE, full path, exists, ephemeral parent
     ['BadArguments', create('none', 9, BAD_ACL)],
     ['BadArguments', create('none', 0, BAD_ACL)],
     ['BadArguments', create('/open/a', 5)],
@@ -65,14 +65,14 @@ describe('the first check that fails decides', () => {
     ['NodeExists', create('/')],
     ['NoChildrenForEphemerals', create('/ephemeral/a')],
     ['NoAuth', create('/zookeeper/config/a')],
-    // container and TTL: their own flags and a TTL that is one
+    // container and TTL znodes also need matching flags and a valid TTL
     ['BadArguments', container('/open/c', 5)],
     ['BadArguments', ttl('/open/t', 0n)],
     ['BadArguments', ttl('/open/t', -1n)],
     ['BadArguments', ttl('/open/t', 2n ** 40n)],
     ['BadArguments', ttl('/open/t', 5n, 4)],
     ['NoNode', ttl('/missing/t', 2n ** 40n - 1n)],
-    // delete: path, parent, DELETE on the parent, node, version, children
+    // delete checks, in order: path, parent, DELETE on the parent, node, version, children
     ['BadArguments', remove('none')],
     ['BadArguments', remove('/zookeeper/quota')],
     ['NoNode', remove('/missing/a')],
@@ -80,18 +80,18 @@ describe('the first check that fails decides', () => {
     ['NoNode', remove('/open/missing', 9)],
     ['BadVersion', remove('/open', 9)],
     ['NotEmpty', remove('/open', 0)],
-    // setData: path, node, WRITE, version
+    // setData checks, in order: path, node, WRITE, version
     ['BadArguments', setData('/missing//a')],
     ['NoNode', setData('/missing')],
     ['NoAuth', setData('/locked', 'x', 9)],
     ['BadVersion', setData('/open', 'x', 9)],
-    // setACL: path, ACL, node, ADMIN, version
+    // setACL checks, in order: path, ACL, node, ADMIN, version
     ['BadArguments', setAcl('/missing//a', BAD_ACL)],
     ['InvalidAcl', setAcl('/missing', BAD_ACL)],
     ['NoNode', setAcl('/missing', OPEN)],
     ['NoAuth', setAcl('/locked', OPEN, 9)],
     ['BadVersion', setAcl('/open', OPEN, 9)],
-    // check: path, node, READ, version
+    // check checks, in order: path, node, READ, version
     ['BadArguments', check('/missing//a')],
     ['NoNode', check('/missing')],
     ['NoAuth', check('/locked', 9)],

@@ -109,7 +109,7 @@ describe('the first check that fails decides', () => {
 
 describe('Stat', () => {
   test('create, setData, delete and their parent', () => {
-    const { driver, write } = openTree() // the session is zxid 1
+    const { driver, write } = openTree() // opening the session has zxid 1
     expect(write(create('/p')).zxid).toBe(2)
     const created = driver.timeWallMs
     expect(driver.stat('/p')).toEqual({
@@ -125,15 +125,15 @@ describe('Stat', () => {
       dataLength: 1,
       numChildren: 0,
     })
-    write(create('/p/a')) // 3
-    write(create('/p/b')) // 4
+    write(create('/p/a')) // zxid 3
+    write(create('/p/b')) // zxid 4
     expect(driver.stat('/p')).toMatchObject({ mzxid: 2, pzxid: 4, cversion: 2, numChildren: 2 })
-    write(remove('/p/a')) // 5
+    write(remove('/p/a')) // zxid 5
     expect(driver.stat('/p')).toMatchObject({ mzxid: 2, pzxid: 5, cversion: 3, numChildren: 1 })
-    write(setData('/p', 'four')) // 6
+    write(setData('/p', 'four')) // zxid 6
     const set = { mzxid: 6, mtime: driver.timeWallMs, pzxid: 5, ctime: created, version: 1, dataLength: 4 }
     expect(driver.stat('/p')).toMatchObject(set)
-    write(remove('/p/none')) // 7: a failed write changes nothing
+    write(remove('/p/none')) // zxid 7: a failed write changes nothing
     expect(driver.stat('/p')).toMatchObject(set)
   })
 
@@ -309,7 +309,7 @@ describe('sessions', () => {
       expect([...(nodeAt(driver.tree, '/p')?.children ?? [])]).toEqual(['other'])
       expect(driver.stat('/p')).toMatchObject({ pzxid: result.zxid })
 
-      // A later request of the ended session is refused, and ending it again ends nothing.
+      // A later request of the closed session is refused, and closing it again has no effect.
       expect(driver.write(session, owner, create('/late')).err).toBe(ZK_ERRORS.SessionExpired)
       expect(driver.move(session, { member: 1, connection: 9 })).toMatchObject({ err: -112, opened: 0n })
       expect(driver.expire(session)).toMatchObject({ err: ZK_ERRORS.SessionExpired, closed: [] })

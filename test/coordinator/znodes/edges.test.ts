@@ -17,7 +17,7 @@ const ANYONE = { scheme: 'world', id: 'anyone' }
 const ALL = { perms: 31, id: ANYONE }
 const ACL = [ALL]
 
-/** What a field of each type may hold: the least, the greatest, nothing, and what is large. */
+/** Boundary values for each field type: the minimum, the maximum, empty values and large values. */
 const EDGES: { readonly [Type in Scalar]: readonly unknown[] } = {
   bool: [false, true],
   'bool?': [null, true],
@@ -48,7 +48,7 @@ const edgesOf = (type: FieldType): readonly unknown[] => {
   return []
 }
 
-/** Each field at each of its edges, the others as in an ordinary request. */
+/** Builds one request for each boundary value of each field. The other fields have ordinary values. */
 const requestsOf = ({ fields }: Layout, ordinary: object): Record<string, unknown>[] =>
   fields.flatMap(([name, type]) => edgesOf(type).map((value) => ({ ...ordinary, [name]: value })))
 

@@ -25,7 +25,7 @@ describe('containers', () => {
     expect(due()).toEqual([])
     write(remove('/c/a'))
     expect(due()).toEqual(['/c'])
-    write(create('/c/b')) // between the look and the commit
+    write(create('/c/b')) // a child appears before the deletion of /c commits
     expect(reap(driver, '/c').changes).toEqual([])
     write(remove('/c/b'))
     expect(reap(driver, '/c').changes).toMatchObject([{ type: 'deleted', path: '/c' }])
@@ -107,7 +107,8 @@ describe('quotas', () => {
     expect(write(createText('/app/a', 'abc')).err).toBe(0)
     expect(write(createText('/app/b', 'abcde')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', 'abcdefg')).err).toBe(0)
-    expect(write(setData('/app/a', 'abcdefgh', 77)).err).toBe(ZK_ERRORS.QuotaExceeded) // before the version
+    // Checked before the version.
+    expect(write(setData('/app/a', 'abcdefgh', 77)).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(createText('/app/b', '')).err).toBe(0)
     expect(write(createText('/app/c', '')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', '')).err).toBe(0)

@@ -7,10 +7,7 @@ const CONNECTIONS = [1, 2]
 
 type Step =
   | { readonly type: 'write' | 'read'; readonly member: number; readonly connection: number }
-  /**
-   * What happens to a forwarded command: it is committed, lost, or committed twice, first or last of those on
-   * the way.
-   */
+  /** The first or the last forwarded command in flight is committed, lost, or committed twice. */
   | { readonly type: 'commit' | 'lose' | 'twice'; readonly member: number; readonly last: boolean }
   | { readonly type: 'apply'; readonly member: number }
 
@@ -76,8 +73,8 @@ class World {
   }
 
   /**
-   * No more losses. One more write of each client shows what was lost before it, and then everything must be
-   * answered.
+   * Ends the losses. Each client sends one more write, which reveals earlier losses. Then every request must
+   * be answered.
    */
   settle(): void {
     for (const member of this.members.keys())
@@ -109,7 +106,7 @@ test('forwards lost, doubled and out of order: every write once, every reply in 
             })
             written += 1
           } else {
-            // Its own directory: exactly its own writes so far.
+            // The client's own directory must contain exactly its own writes so far.
             expect(reply.response).toMatchObject({ children: { length: written } })
           }
         }

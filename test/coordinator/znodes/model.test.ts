@@ -8,7 +8,7 @@ import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
 import { type Kind, type ModelOp, modelDigest, ZnodeModel } from '../../models/znode-model.ts'
 import { LOCALHOST, openTree, utf8 } from './tree-driver.ts'
 
-// Few names and small limits, so that operations meet.
+// The names are few and the limits small, so that random operations often conflict.
 const QUOTA = '/zookeeper/quota/app'
 const path = fc.constantFrom(
   ...[
@@ -185,6 +185,6 @@ test('the tree and the specification’s tables agree on every outcome and state
     }),
     { numRuns: 250 },
   )
-  // Random steps are worth something only if they meet every rule.
+  // The random steps are useful only if they trigger every error code.
   expect([...seen].sort((a, b) => b - a)).toEqual([0, -8, -101, -102, -103, -108, -110, -111, -114, -125])
 })

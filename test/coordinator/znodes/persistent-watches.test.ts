@@ -80,12 +80,13 @@ describe('watches that stay', () => {
     watches.addPersistent('persistent', '/p/n', 1)
     for (const path of ['/p/n', '/p', '/']) watches.addPersistent('recursive', path, 1)
     expect(fired(watches, { type: 'deleted', path: '/p/n' })).toEqual(['1 2 /p/n', '1 4 /p'])
-    // The one-shot watches are used up, those that stay are not.
+    // The one-shot watches have been consumed, but the persistent watches remain.
     expect(fired(watches, { type: 'created', path: '/p/n' })).toEqual(['1 1 /p/n'])
   })
 
   test('the bounds hold for them, in bytes, too', () => {
-    expect(new WatchTable(1).addPersistent('persistent', '/a', 1)).toBe(false) // it counts in both tables
+    // It needs an entry in two tables.
+    expect(new WatchTable(1).addPersistent('persistent', '/a', 1)).toBe(false)
     const watches = new WatchTable(100, 10)
     expect(watches.addPersistent('recursive', '/12345', 1)).toBe(true)
     expect(watches.add('data', '/1234', 1)).toBe(false)
@@ -164,7 +165,7 @@ const step = fc.oneof(
   }),
 )
 
-/** Within one trigger the order of connections is free. */
+/** Sorts the events of each trigger, because the order of their connections is not defined. */
 function sortedTriggers(events: readonly string[]): string[] {
   const trigger = (event: string) => event.slice(event.indexOf(' '))
   const triggers = [...new Set(events.map(trigger))]

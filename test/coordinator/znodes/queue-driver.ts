@@ -10,10 +10,13 @@ import type { Request, Response } from '../../../protocol/zookeeper/ops.ts'
 
 const EVENTS = ['', 'created', 'deleted', 'data-changed', 'children-changed']
 
-/** The ensemble's log as the tests write it: what is in it is committed. */
+/** The ensemble's log, which the tests fill by hand. Every entry in it is committed. */
 export type Log = Command[]
 
-/** One member without sockets: its effects as text, what it forwards kept for the test to commit. */
+/**
+ * Drives one member without sockets. It returns the effects as text, and keeps forwarded commands for the
+ * test to commit.
+ */
 export class MemberDriver {
   readonly tree = newTree()
   readonly queue: RequestQueue
@@ -33,7 +36,7 @@ export class MemberDriver {
     })
   }
 
-  /** Feeds one event and returns what it made the member do. */
+  /** Feeds one event to the member, and returns its effects. */
   do(event: QueueEvent): string[] {
     this.queue.step(event)
     return this.take()
@@ -84,7 +87,7 @@ export class MemberDriver {
     return effects
   }
 
-  /** A new session on a connection, all the way. */
+  /** Opens a new session on a connection, including the commit. Returns the session's id. */
   open(connection: number): bigint {
     this.connect(connection)
     this.commit()

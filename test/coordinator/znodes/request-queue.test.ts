@@ -224,8 +224,8 @@ describe('watches', () => {
     expect(member.applyAll()).toEqual(['reply 1 xid=3 zxid=2 create /a'])
   })
 
-  // ZooKeeper §2.3: a leader deletes `ready`, changes the configuration, creates `ready` again. A client that
-  // saw `ready` must hear that it went before it can read any of the new configuration.
+  // ZooKeeper §2.3: a leader deletes `ready`, changes the configuration, and creates `ready` again. A client
+  // that saw `ready` must be notified of the deletion before it can read any of the new configuration.
   test('ready file: the event overtakes every read of what came after it', () => {
     const log: Log = []
     const leader = new MemberDriver(log, 1)
@@ -245,7 +245,8 @@ describe('watches', () => {
       leader.request(1, 10 + xid, op)
     }
     leader.commit()
-    // The reader's member falls behind: old state, no event yet. Then it catches up entry by entry.
+    // The reader's member falls behind, so it returns the old state and sends no event. Then it catches up
+    // entry by entry.
     expect(reader.request(7, 2, getData('/config'))).toEqual(['reply 7 xid=2 zxid=4 getData x'])
     expect(reader.applyOne()).toEqual(['notify 7 deleted /ready'])
     expect(reader.request(7, 3, getData('/config'))).toEqual(['reply 7 xid=3 zxid=5 getData x'])

@@ -16,7 +16,7 @@ test('a session expires once it was not heard for longer than its timeout', () =
   expect(clock.expired(4_100)).toEqual([])
   expect(clock.expired(4_101)).toEqual([1n])
   clock.touch(2n, 6_000)
-  expect(clock.expired(12_000)).toContain(1n) // its end has not come about: proposed again
+  expect(clock.expired(12_000)).toContain(1n) // the expiry was not committed, so it is proposed again
   expect(clock.expired(12_001)).toEqual([2n])
 })
 
@@ -51,7 +51,7 @@ test('time that the leader stood still is not counted, and no session starts ane
   clock.stoodStill(2_000, 30_000)
   expect(clock.expired(42_000)).toEqual([])
   expect(clock.expired(42_001)).toEqual([1n])
-  expect(clock.expired(70_000)).toEqual([]) // nobody is heard in the future
+  expect(clock.expired(70_000)).toEqual([]) // the last contact is never moved into the future
   expect(clock.expired(70_001)).toEqual([2n])
 })
 

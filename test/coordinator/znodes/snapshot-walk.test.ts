@@ -10,7 +10,9 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 
 const encoder = new TextEncoder()
 
-/** A tree under random writes of one session, which ends and begins anew now and then. */
+/**
+ * Applies random writes of one session to a tree. Now and then the session is closed and a new one is opened.
+ */
 class Writer {
   readonly tree = newTree()
   readonly #rng

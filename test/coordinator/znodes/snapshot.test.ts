@@ -13,7 +13,7 @@ import { newTree, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { JuteError } from '../../../protocol/zookeeper/jute.ts'
 import { check, create, create2, multi, openTree, remove, setData } from './tree-driver.ts'
 
-// Few names, so that ops meet the same nodes; some paths are no good.
+// The names are few, so that operations often hit the same znodes. Some paths are invalid.
 const path = fc.constantFrom('/a', '/b', '/a/x', '/a/y', '/b/x', '/a/x/z', '/zookeeper', '/', '/a//b', 'a')
 const version = fc.constantFrom(-1, -1, 0, 1)
 const flags = fc.constantFrom(0, 0, 1, 2, 3, 9)
@@ -38,16 +38,16 @@ const step = fc.record({
     { weight: 2, arbitrary: fc.array(simpleOp, { maxLength: 5 }).map((ops) => multi(...ops)) },
     { weight: 2, arbitrary: sessionOp },
   ),
-  /** Which session, of those there are. */
+  /** Picks one of the existing sessions. */
   session: fc.nat(5),
-  /** 0: the rightful owner; else another one. */
+  /** 0 sends as the session's real owner. Other values send as a wrong owner. */
   stranger: fc.constantFrom(0, 0, 0, 0, 0, 1, 2),
-  /** 0: the next order number; else off by so much. */
+  /** The offset from the correct order number. 0 means no mistake. */
   slip: fc.constantFrom(0, 0, 0, 0, 0, 0, -1, 1),
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-/** Makes a command out of a step, for the tree as it is. */
+/** Converts a random step into a command for the current state of the tree. */
 function commandOf(tree: ZnodeTree, { op, session: pick, stranger, slip }: Step): Command {
   const timeWallMs = 1_000 + tree.zxid
   const sessions = [...tree.sessions.values()]
@@ -93,7 +93,7 @@ describe('one log, one tree', () => {
   })
 })
 
-/** What must hold of every tree. */
+/** Checks the invariants of a tree. */
 function expectSound(tree: ZnodeTree): void {
   for (const [nodePath, node] of tree.nodes) {
     for (const child of node.children) {

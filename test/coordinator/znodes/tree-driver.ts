@@ -73,7 +73,7 @@ export class TreeDriver {
   }
 }
 
-/** A tree with one session and a short way to write in it. */
+/** Creates a tree with one session, and a `write` function for that session. */
 export function openTree() {
   const driver = new TreeDriver()
   const owner: Owner = { member: 1, connection: 1 }

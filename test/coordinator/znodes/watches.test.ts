@@ -5,7 +5,7 @@ import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
 const NAMES = ['', 'created', 'deleted', 'data', 'children']
 
-/** What one change tells, as `connection:event path`. */
+/** Returns the events that one change triggers, as `connection:event path`. */
 function fired(watches: WatchTable, type: Change['type'], path: string): string[] {
   const events: string[] = []
   watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (n) =>
@@ -14,7 +14,7 @@ function fired(watches: WatchTable, type: Change['type'], path: string): string[
   return events
 }
 
-// Which watch hears of which change, as ZooKeeper's table has it. The node is /p/n.
+// Which watch each change triggers, according to ZooKeeper's table. The changed znode is /p/n.
 const TRIGGERS: Record<Change['type'], { nodeData: string[]; nodeChild: string[]; parentChild: string[] }> = {
   created: { nodeData: ['1:created /p/n'], nodeChild: [], parentChild: ['1:children /p'] },
   deleted: {
@@ -40,7 +40,7 @@ describe('what fires what', () => {
         const watches = new WatchTable()
         watches.add(kind, path, 1)
         expect(fired(watches, type, '/p/n')).toEqual(expected)
-        expect(fired(watches, type, '/p/n')).toEqual([]) // one-shot
+        expect(fired(watches, type, '/p/n')).toEqual([]) // a watch fires only once
         expect(watches.countOf(1)).toBe(expected.length === 0 ? 1 : 0)
       }
     })
@@ -98,7 +98,7 @@ describe('what fires what', () => {
 describe('setWatches after a reconnect', () => {
   test('tells what was missed and registers the rest', () => {
     const { driver, write } = openTree()
-    // The last one is created at relativeZxid itself: that the client has seen.
+    // The last znode is created exactly at relativeZxid, so the client has already seen it.
     for (const path of ['/changed', '/grown', '/gone', '/same']) write(create(path))
     const relativeZxid = driver.tree.zxid
     write(setData('/changed'))

@@ -1,8 +1,8 @@
 /**
- * `npm run fuzz:bombs`: opens slow and greedy connections at every listener of a small cluster, one kind
- * after the other. It prints a table of what each kind costs: memory before, at most and after, the number of
- * connections that are left, and how long a well-behaved client waited. `--only TEXT` chooses the kinds whose
- * line contains the text.
+ * `npm run fuzz:bombs` opens slow and greedy connections at every listener of a small cluster, one scenario
+ * at a time. For each scenario it prints the memory (before, peak and after), the number of connections that
+ * remain, and how long a well-behaved client waited. `--only TEXT` runs only the scenarios whose line
+ * contains the text.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -15,7 +15,7 @@ import { Swarm } from './swarm.ts'
 
 const LARGE_BYTES = 8 * 1024 * 1024
 const SAMPLE_MS = 50
-/** Time in which a process can give memory back. */
+/** How long to wait for a process to release memory. */
 const REST_MS = 6000
 
 const { values } = parseArgs({ options: { only: { type: 'string', default: '' } } })
@@ -25,7 +25,7 @@ async function one(target: Target, scenario: Scenario): Promise<void> {
   const [server = ''] = target.servers
   const name = ['peer', 'zookeeper'].includes(port) ? target.coordinator : server
   const memory = () => target.memory()[name] ?? 0
-  /** Counts connections at the server: a client that reads nothing does not hear that it was cut off. */
+  /** Counts connections at the server, because a client that does not read cannot notice a disconnect. */
   const handles = async () => (await target.held())[`${name} handles`] ?? 0
   target.look()
   const witness = await NativeWitness.connect(target, what)
@@ -34,12 +34,12 @@ async function one(target: Target, scenario: Scenario): Promise<void> {
   const [before, handlesBefore] = [memory(), await handles()]
   let peak = before
   const sampler = setInterval(() => {
-    target.look() // a process that has ended says why
+    target.look() // throws with the reason if a process has exited
     peak = Math.max(peak, memory())
   }, SAMPLE_MS)
   const watching = witness.run()
   const swarm = new Swarm(target.port(port, server))
-  // This ends earlier where the client was harmed.
+  // This ends early if the well-behaved client fails.
   await Promise.race([swarm.attack(scenario), watching]).finally(() => clearInterval(sampler))
   const left = Math.max(0, (await handles()) - handlesBefore)
   witness.stop()

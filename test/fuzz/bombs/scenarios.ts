@@ -1,4 +1,4 @@
-/** Ways to make a server keep much for little. */
+/** Attacks that make a server hold much memory at little cost to the client. */
 
 import { encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { encodeFrame, encodeHello } from '../../../protocol/frame.ts'
@@ -8,7 +8,7 @@ import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 import { joined } from '../mutations.ts'
 import type { ListenerName } from '../visit-maker.ts'
 
-/** What some connections do, all at the same time. */
+/** One attack: the behaviour of a group of concurrent connections. */
 export interface Scenario {
   readonly port: ListenerName
   readonly what: string
@@ -19,14 +19,14 @@ export interface Scenario {
   readonly says?: (n: number) => readonly Uint8Array[]
   /** Pause after each client, in ms. Default: none. */
   readonly gapMs?: number
-  /** Bytes that all clients send afterwards, one each second, and for how many seconds. */
+  /** Bytes that every client then sends once a second, and for how many seconds. */
   readonly trickle?: { readonly bytes: Uint8Array; readonly seconds: number }
-  /** How long the connections stay. Default: 3 s. */
+  /** How long the connections stay open. Default: 3 s. */
   readonly stayMs?: number
 }
 
 const MIB = 1024 * 1024
-/** Everybody may read a value of 8 MiB under this key. */
+/** The key of an 8 MiB value that every client may read. */
 export const LARGE_KEY = 'large'
 const ASKED_AT_ONCE = 8
 
@@ -36,7 +36,7 @@ const hello = (to: string, from: string) =>
   )
 const named = (n: number) => hello('', `stranger-${n}`)
 
-/** The header of a long frame, and a part of its payload. */
+/** Builds the header of a long frame, and a part of its payload. */
 function begunFrame(length: number, sent: number): Uint8Array {
   const bytes = new Uint8Array(4 + sent)
   new DataView(bytes.buffer).setUint32(0, length)

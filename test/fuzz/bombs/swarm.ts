@@ -1,9 +1,9 @@
-/** Many hostile connections, and what became of them. */
+/** Opens many hostile connections, and counts how they end. */
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Scenario } from './scenarios.ts'
 
-/** The connections come from this many addresses of 127.0.0.0/8 in turn, as if from as many machines. */
+/** The connections rotate over this many source addresses in 127.0.0.0/8, to look like different machines. */
 const ADDRESSES = 40
 const STAY_MS = 3000
 
@@ -21,7 +21,7 @@ export class Swarm {
     return this.#sockets.length
   }
 
-  /** Opens the connections of a scenario, and does with them what it says. */
+  /** Opens the connections of a scenario, and runs the scenario on them. */
   async attack({ count, isDeaf, says, gapMs, trickle, stayMs = STAY_MS }: Scenario): Promise<void> {
     for (let n = 0; n < count; n++) {
       this.#sockets.push(this.#connect(2 + (n % ADDRESSES), isDeaf === true))
@@ -40,7 +40,7 @@ export class Swarm {
     if (trickle === undefined) await sleep(stayMs)
   }
 
-  /** A deaf client never takes what it is told, and does not hear that it was cut off. */
+  /** A "deaf" client never reads from its socket, so it does not notice a disconnect. */
   #connect(host: number, isDeaf: boolean): Socket {
     const socket = connect({ port: this.#port, host: '127.0.0.1', localAddress: `127.0.0.${host}` })
     socket.on('error', () => {})

@@ -1,6 +1,6 @@
 /**
- * Members die, and another one joins (Chain Replication §3). After every new configuration, each link begins
- * with everything that the upper member has.
+ * Members die, and a new one joins (Chain Replication §3). After every new configuration, each member first
+ * sends all its entries to its successor.
  */
 import type { Config, CreateReplica, Out, StudentReplica } from '../../../learn/grade/contract.ts'
 
@@ -38,9 +38,9 @@ class Replica implements StudentReplica {
   #config: Config = { epoch: 0, members: [], joining: null }
   /** Whether the predecessor has handed over everything in this epoch. */
   #ready = false
-  /** From those that have heard of an epoch before us. */
+  /** Messages from members that learned of a new epoch before this replica did. */
   #early: { readonly from: string; readonly message: Message }[] = []
-  /** The head notes which put waits for which length to be acknowledged. */
+  /** The head's pending puts, each with the log length that must be acknowledged before the reply. */
   #waiting: { readonly length: number; readonly request: number }[] = []
 
   constructor(self: string, out: Out, mutant: Mutant) {
@@ -93,7 +93,7 @@ class Replica implements StudentReplica {
     return this.#config.members.at(-1) === this.#self
   }
 
-  /** The successor; below the tail, the joiner. */
+  /** The next server in the chain: the successor, or the joiner if this replica is the tail. */
   get #below(): string | undefined {
     const { members, joining } = this.#config
     const at = members.indexOf(this.#self)
@@ -105,7 +105,7 @@ class Replica implements StudentReplica {
     const { epoch, joining } = this.#config
     this.#send(this.#below, { epoch, type: 'sync', entries: this.#entries })
     if (joining === this.#self && this.#mutant !== 'never-caught-up') this.#out.caughtUp(epoch)
-    // What the dead tail can have acknowledged is all here.
+    // The new tail has every entry that the dead tail may have acknowledged.
     if (this.#isTail && this.#mutant !== 'new-tail-silent') this.#acked(this.#entries.length)
   }
 

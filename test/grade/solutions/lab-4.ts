@@ -1,4 +1,4 @@
-/** Raft's log backup, fast (Raft §5.3, the last paragraphs; the lecture's XTerm, XIndex and XLen). */
+/** Raft's fast log backup (Raft §5.3, the last paragraphs; XTerm, XIndex and XLen in the lecture). */
 import type { LogEntry, StudentBackup } from '../../../learn/grade/contract.ts'
 
 export const MUTANTS = ['one-at-a-time', 'truncates', 'no-check', 'match-too-far', 'adds-on-refusal'] as const

@@ -56,7 +56,7 @@ const text = fc.string({ unit: 'grapheme', maxLength: 80 })
 const chain = fc.nat(40).map((n) => asChainId(`c${n}`))
 const server = fc.nat(40).map((n) => asServerId(`n${n}`))
 const bytes = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ minLength: 200, maxLength: 400 }))
-/** Every byte, and lengths around those at which the codec changes its ways. */
+/** Keys with every byte value, and with lengths near those at which the codec switches its method. */
 const key = fc
   .oneof(
     fc.uint8Array({ maxLength: 20 }),

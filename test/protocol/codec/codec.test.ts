@@ -246,7 +246,9 @@ function putOf(value: Uint8Array): ClientMessage {
   return { type: 'write', call: 1, chain: asChainId('c0'), identity, command }
 }
 
-/** Changes bytes (preferring bytes that start a long number), leaves some out, repeats some. */
+/**
+ * Mutates a payload: changes bytes (mostly to ones that start a long number), drops some, and repeats some.
+ */
 function mutate(payload: Uint8Array, draw: (below: number) => number): Uint8Array {
   let bytes = payload
   for (let changes = 1 + draw(3); changes > 0; changes--) {

@@ -212,7 +212,7 @@ describe('malformed packets', () => {
   test('a kind that a multi may not hold spoils the whole request', () => {
     const packet = encodeRequest(5, REQUESTS.multi)
     const changed = packet.slice(4)
-    new DataView(changed.buffer).setInt32(8, 4) // getData
+    new DataView(changed.buffer).setInt32(8, 4) // the op code of getData
     expect(decodeRequest(changed)).toMatchObject({ type: 'malformed', xid: 5 })
   })
 
@@ -239,7 +239,7 @@ describe('malformed packets', () => {
   })
 })
 
-// True if every decoder took the packet; anything thrown but JuteError fails the test.
+// Returns true if every decoder accepted the packet. Any error other than JuteError fails the test.
 function decodesOrRefuses(packet: Uint8Array, name: OpName): boolean {
   const decoders = [
     () => decodeRequest(packet),
@@ -250,7 +250,7 @@ function decodesOrRefuses(packet: Uint8Array, name: OpName): boolean {
   return decoders.filter((decode) => isRefused(decode, JuteError)).length === 0
 }
 
-/** A small repeatable source of numbers below a bound. */
+/** A small deterministic generator of random numbers below a bound. */
 function lcg(seed: number): (bound: number) => number {
   let state = seed
   return (bound) => {

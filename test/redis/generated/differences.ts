@@ -1,4 +1,4 @@
-/** Everything in which the generated requests may be answered otherwise than by Redis. */
+/** The allowed differences between our replies and those of Redis, for generated requests. */
 
 /** The commands that get no generated requests, with the reason. */
 export const NOT_GENERATED: Readonly<Record<string, string>> = {
@@ -18,7 +18,7 @@ export interface Answered {
   readonly theirs: string
 }
 
-/** The differences that docs/REDIS.md lists, by a phrase of their entry. */
+/** The differences that docs/REDIS.md lists. Each key is a phrase from its entry in that list. */
 export const DIFFERENCES: Readonly<Record<string, (answered: Answered) => boolean>> = {
   '`INCRBYFLOAT` and `HINCRBYFLOAT` calculate': ({ request, ours, theirs }) => {
     if (!request[0]?.endsWith('INCRBYFLOAT')) return false

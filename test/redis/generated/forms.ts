@@ -10,24 +10,24 @@ const NO_INTEGERS = ['', 'x', '1.5', '+1', '01', '-0', ' 1', '1e3', '0x10']
 const FLOATS = ['0.5', '-1.5', '1e3', '1e17', '1e308', '1e400', '1e-400', '5e-324', 'inf', '-inf', 'nan']
 const POSITIVE = EDGES.filter((edge) => !edge.startsWith('-'))
 
-/** The meaning of a capital letter in a form. One of the lists is drawn, and then one of its words. */
+/** The values for each capital letter in a template. First a list is drawn, and then a value from it. */
 const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   /** A member, a field or a value. */
   M: [['a', 'b', 'c', 'd', 'aa', '', '1', '7', '\xff\x00', 'x'.repeat(70)]],
   V: [['a', 'hello', '', '\xff\x00', '1.5', 'x'.repeat(70)], SMALL, EDGES],
   /** An integer. */
   I: [SMALL, SMALL, SMALL, SMALL, EDGES, EDGES, EDGES, EDGES, NO_INTEGERS],
-  /** A count of random members that takes all of them, or none. */
+  /** A count of random members that selects all members, or none. */
   A: [['0', '100', 'x'], POSITIVE],
-  /** An offset that makes no long value: it is small, or beyond what Redis allows. */
+  /** An offset that creates no long value: it is either small, or beyond what Redis allows. */
   O: [SMALL, SMALL, ['4294967296', '4294967297', '9007199254740992', '18446744073709551616', 'x']],
-  /** A time to live that is over at once, or outlasts the test. */
+  /** A time to live that expires at once, or outlasts the test. */
   T: [['0', '-1', '1000000', 'x'], EDGES],
-  /** A moment, in seconds or milliseconds. */
+  /** A timestamp, in seconds or milliseconds. */
   W: [['0', '-1', '1', '5000000000000', '5000000000001'], EDGES],
   /** A score or an increment. */
   S: [SMALL, SMALL, EDGES, FLOATS, NO_INTEGERS],
-  /** The bound of a range of scores, and of names. */
+  /** A bound of a score range, and a bound of a lexicographic range. */
   B: [['-inf', '+inf', '0', '(0', '1', '(1', '2', '(2', '3'], ['-inf', '+inf'], EDGES, FLOATS],
   L: [['-', '+', '-', '+', '[', '[a', '(a', '[b', '(b', '(c', '\xff']],
   /** The type of a bit field. */
@@ -35,8 +35,8 @@ const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
 }
 
 /**
- * Forms of requests by the type that their keys mostly hold. `K` is a key, `a|b` is one of both, `a,b` is one
- * after the other, and what follows a `?` is only there in half of the cases.
+ * Request templates, by the type that their keys mostly have. `K` is a key, `a|b` means a or b, and `a,b`
+ * means a followed by b. The part after a `?` is included half of the time.
  */
 const FORMS: Readonly<Record<string, string>> = {
   string: `
@@ -93,7 +93,7 @@ const ALL = Object.entries(FORMS).flatMap(([type, text]) =>
 )
 const NESTED = ALL.filter(({ type }) => type !== 'alone')
 
-/** The names of all commands that have a form. */
+/** The names of all commands that have a template. */
 export const GENERATED = new Set(ALL.flatMap(({ tokens }) => (tokens[0] ?? '').toLowerCase().split('|')))
 
 /** Makes requests that give most keys a value of their type. */

@@ -52,7 +52,7 @@ function randomStep(rng: Rng): Step {
   return { sent: [['UNWATCH'], ['MULTI'], ...commands, ['EXEC']], commands }
 }
 
-/** Reads all that is stored. The commands of other types than the key's get errors. */
+/** Requests that read all stored data. A command that does not match the key's type gets an error. */
 const FINAL_STATE = [
   ['KEYS', '*'],
   ...KEYS.flatMap((key) => [
@@ -82,9 +82,9 @@ function elementsOf(reply: string): string[] {
   return elements
 }
 
-/** These commands show members in any order. */
+/** These commands return members in no defined order. */
 const UNORDERED = /^(KEYS|HGETALL|HKEYS|HVALS|.?SCAN|SMEMBERS|SPOP|.RAND.*|SINTER|SUNION|SDIFF)$/
-/** These show times, which depend on the moment at which each server got a request. */
+/** These commands return times, which depend on when each server got the request. */
 const TIMED = /^P?(TTL|EXPIRETIME)$/
 const SLACK_MS = 100_000
 

@@ -8,10 +8,10 @@ const EDGES = ['31', '32', '53', '63', '64'].flatMap((bits) =>
 )
 const OTHERS = ['1700000000123', '"1700000000123"', '(2^31 - 0.5)', '1e100', '(1/0)', '(-1/0)', 'nil', '"x"']
 
-/** The meaning of `$X` in an expression. One of the lists is drawn, and then one of its words. */
+/** The values for each `$X` in an expression. First a list is drawn, and then a value from it. */
 const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   N: [SMALL, EDGES, EDGES, OTHERS],
-  /** A count of things to make. Its lowest 32 bits are a small number, so no script needs much. */
+  /** A count of items to create. Its lowest 32 bits are a small number, so no script needs much memory. */
   C: [SMALL, ['(2^32)', '(2^32 + 2)', '(-2^32 + 3)', '(2^53 + 2)', '(2^63)', '(2^64)', '(1/0)', 'nil']],
   /** A directive of `string.format`, without its conversion. */
   D: [['%'], ['%5', '%-25', '%025', '%+', '% ', '%#', '%.0', '%.22', '%#024', '%+-8.3', '%#.0', '%030.25']],
@@ -51,7 +51,7 @@ const EXPRESSIONS = `
   .trim()
   .split(/\s*[;\n]\s*/)
 
-/** Returns all values exactly. As replies, numbers would lose their fractions. */
+/** Lua code that returns all values exactly. A plain reply would drop the fractions of numbers. */
 const SHOW = `local s, t = 'hello', {'a', 'b', 'c'}
 local function show(value)
   if type(value) == 'number' then return value ~= value and 'nan' or string.format('%.17g', value) end
@@ -62,7 +62,7 @@ local function show(value)
   return '{' .. table.concat(fields, ',') .. '}'
 end`
 
-/** Makes an EVAL of one expression, whose values are the reply or are shown in it. */
+/** Generates an EVAL of one expression. The reply contains the expression's values, directly or as text. */
 export function randomScript(rng: Rng): string[] {
   const expression = rng
     .pick(EXPRESSIONS)
@@ -71,7 +71,7 @@ export function randomScript(rng: Rng): string[] {
   return ['EVAL', `${SHOW}\nreturn ${rng.chance(0.8) ? shown : `{${expression}}`}`, '0']
 }
 
-/** Makes an EVAL that calls a command. Some of its integers become numbers of Lua. */
+/** Wraps a request in an EVAL. Some of its integer arguments are passed as Lua numbers. */
 export function asScript(rng: Rng, request: readonly string[]): string[] {
   const words = request.map((word, i) =>
     /^-?[1-9]\d*$/.test(word) && rng.chance(0.5) ? word : `ARGV[${i + 1}]`,

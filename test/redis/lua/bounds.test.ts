@@ -1,4 +1,4 @@
-/** No script takes much time or memory, and none leaves anything behind for the next. */
+/** No script may use much time or memory, or leave any state for the next script. */
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../redis/lua/interpreter.ts'
 import { ScriptStopped } from '../../../redis/lua/time-budget.ts'
@@ -110,7 +110,9 @@ const TRACES = [
   'return setmetatable({}, {__index = function() x = 1 end})',
 ]
 
-/** Shows all that scripts share: every global, every entry of a library, and some settings. */
+/**
+ * A script that returns all state that scripts share: every global, every library entry, and some settings.
+ */
 const LOOK = `
   local seen = {}
   local function show(name, value)

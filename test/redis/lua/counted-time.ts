@@ -1,5 +1,5 @@
 import { countingTimer } from '../../../redis/lua/script-timer.ts'
 import { TimeBudget } from '../../../redis/lua/time-budget.ts'
 
-/** Makes the time for one script. It does not depend on the machine, or on what else the machine does. */
+/** Creates a deterministic time budget for one script. It does not depend on the machine's speed or load. */
 export const countedTime = (): TimeBudget => new TimeBudget(countingTimer())

@@ -1,4 +1,6 @@
-/** The two stops of a script: the counter in Lua's code, and the timer for functions of JavaScript. */
+/**
+ * Tests the two ways to stop a script: the counter in the Lua code, and the timer for JavaScript functions.
+ */
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../redis/lua/interpreter.ts'
 import type { Machine } from '../../../redis/lua/machine.ts'
@@ -20,7 +22,7 @@ function run(interpreter: Interpreter, source: string, timer: ScriptTimer, onCom
   return reply.written.toString('latin1')
 }
 
-/** Makes a timer whose time is up at the given look at it. */
+/** Creates a timer that expires when it is checked for the `last`-th time. */
 function upAtLook(last: number): ScriptTimer {
   let looks = 0
   return { ...countingTimer(), nowMs: () => 10 * ++looks, cpuMs: () => (looks < last ? 0 : 1000) }

@@ -34,7 +34,7 @@ function readBlock(block: string): RecordedScript {
   }
 }
 
-/** Writes the file anew with these replies in RESP2 and RESP3. Read the difference before it is committed. */
+/** Rewrites the file with these replies in RESP2 and RESP3. Review the diff before you commit it. */
 export function writeReplies(file: URL, replies: readonly (readonly [string, string])[]): void {
   const blocks = readFileSync(file, 'utf8').trimEnd().split('\n\n')
   const written = blocks.map((block, index) => {
@@ -44,7 +44,7 @@ export function writeReplies(file: URL, replies: readonly (readonly [string, str
   writeFileSync(file, `${written.join('\n\n')}\n`)
 }
 
-/** Shows a reply with its lines as lines. Bytes that are no printable characters are written as `\xNN`. */
+/** Formats a reply as readable lines. Unprintable bytes are written as `\xNN`. */
 export const shown = (reply: string): string =>
   reply
     .replace(/\r\n$/, '')

@@ -14,7 +14,7 @@ function run(source: string, answer: string, protocol: 2 | 3): string {
   return reply.written.toString('latin1')
 }
 
-/** The reply to a command, and what the script sees. Redis 7.0.15 shows the same. */
+/** The reply to a command, and the Lua value that the script gets. Redis 7.0.15 gives the same values. */
 const REPLIES = [
   [':12345\r\n', 'number:12345'],
   [':-9007199254740992\r\n', 'number:-9.007199254741e+15'],

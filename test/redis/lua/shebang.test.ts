@@ -1,4 +1,4 @@
-/** A script declares in its first line what it needs. */
+/** Tests the `#!lua` line, in which a script declares its flags. */
 import { expect, test } from 'vitest'
 import { scriptFlags } from '../../../redis/lua/shebang.ts'
 

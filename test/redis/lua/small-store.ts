@@ -1,4 +1,4 @@
-/** Some Redis commands on a map: enough to try scripts without a server. Its clock stands still. */
+/** Implements a few Redis commands on a Map, to test scripts without a server. Its clock never advances. */
 
 import { ReplyWriter } from '../../../redis/reply-writer.ts'
 import type { Args } from '../../../redis/request-reader.ts'
@@ -123,7 +123,7 @@ const sortedRemoveByScore: Command = (store, [key = '', least = '', greatest = '
 const remove: Command = (store, [key = '', member = ''], reply) =>
   reply.integer(store.map(key).delete(member) ? 1 : 0)
 
-/** The least and greatest number of arguments, and what the command does. */
+/** For each command: the minimum and maximum number of arguments, and the implementation. */
 const COMMANDS: Readonly<Record<string, readonly [number, number, Command]>> = {
   get: [
     1,

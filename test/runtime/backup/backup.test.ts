@@ -1,4 +1,4 @@
-/** Backups of two chains at one server that goes on being written; and what comes of a damaged file. */
+/** Tests backups of two chains on one server during writes, and the handling of corrupt backup files. */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, get } from 'node:http'
@@ -40,7 +40,7 @@ interface Running {
   close(): Promise<void>
 }
 
-/** One server that has all chains alone, and no coordinators. */
+/** Starts one server that is the only member of every chain, without coordinators. */
 async function start(name: string, clusterId: string, chains = 2): Promise<Running> {
   const data = openDataDirectory({ path: join(path, name), kind: 'server', id: 'n1' })
   const incarnation = data.nextIncarnation()
@@ -126,14 +126,15 @@ afterAll(async () => {
   rmSync(path, { recursive: true, force: true })
 })
 
-/** One of each chain. */
+/** One hash tag for each chain. */
 const TAGS = [0, 1].map((chain) => {
   for (let n = 0; ; n++) if (Math.floor(slotOf(`t${n}` as never) / 8192) === chain) return `t${n}`
 })
 const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0')}`
 
 /**
- * Moves money between accounts of one chain with transactions, until it is stopped. @returns their number.
+ * Moves money between the accounts of one chain in transactions. @returns a function that stops this and
+ * gives the number of transfers.
  */
 function transfers({ client }: Running, tag: string): () => Promise<number> {
   let stopped = false
@@ -297,7 +298,8 @@ describe('a backup', () => {
       return [response.status, (await response.text()).slice(0, 80)]
     }
     expect(await ask()).toEqual([200, expect.stringContaining('"chain":"c0"')])
-    // A member that is not there may be one that goes on without this server.
+    // Add an unreachable member. It might continue the chain without this server, so the backup must be
+    // refused.
     const config = tree.chains[0]?.config
     const [member] = config?.members ?? []
     if (config == null || member === undefined) throw new Error('c0 has no members')
@@ -307,7 +309,7 @@ describe('a backup', () => {
   })
 })
 
-/** How a script reads everything that a key holds, by its type. */
+/** For each key type, the script code that reads a key's whole content. */
 const READ_ALL: Readonly<Record<string, string>> = {
   list: "return redis.call('LRANGE', KEYS[1], 0, -1)",
   set: "local all = redis.call('SMEMBERS', KEYS[1]) table.sort(all) return all",
@@ -356,7 +358,7 @@ test('collections come back as they were, in a cluster with other data, other se
     await client.script("redis.call('ZADD', KEYS[1], '-inf', 'least')", { keys: ['z'] })
     await client.script("redis.call('SADD', KEYS[1], 'a', 'b', '')", { keys: ['s'] })
     await client.script("for i = 1, 2500 do redis.call('LPUSH', KEYS[1], i) end", { keys: ['l'] })
-    // Its fields are still there when the backup begins.
+    // The fields of this hash are still stored when the backup begins.
     await fill('dead', 5000, 'old')
     await client.delete('dead')
     await fill('dead', 2, 'new')

@@ -1,5 +1,5 @@
 /**
- * Wrong options and addresses cause one message, which names them and a right value, and a matching exit
+ * A wrong option or address must cause one message that names it and shows a valid value, and a matching exit
  * status.
  */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'

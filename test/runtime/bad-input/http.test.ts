@@ -17,7 +17,7 @@ beforeAll(async () => {
 })
 afterAll(() => listener.close())
 
-/** First line of the answer to a request as it is written. */
+/** Sends a raw request, and returns the first line of the answer. */
 function ask(request: string, port = listener.port): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
@@ -78,7 +78,8 @@ test('who keeps all connections open does not keep out who asks and goes', async
     unready: () => null,
     metrics: async () => ({ contentType: 'text/plain', text: () => new Promise<string>(() => {}) }),
   })
-  // One address may have half of the connections: this one, whose answer takes its time, and one more.
+  // One address may use half of the connections. Here that is this connection, whose answer is slow, and one
+  // more.
   const busy = connect(small.port, '127.0.0.1')
   busy.write('GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n')
   const idle: Socket[] = []

@@ -1,4 +1,4 @@
-/** Payloads that would cost the unpacker of msgpack far more than they weigh. */
+/** Tests small payloads that would make the msgpack decoder use far too much time or memory. */
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { checkShape } from '../../../coordinator/process/msgpack-shape.ts'

@@ -80,7 +80,7 @@ async function allPages(): Promise<string> {
   return (await Promise.all(pages.map((page) => page.text()))).join('\n')
 }
 
-/** Names of the metrics that a page declares; a histogram has three. */
+/** Returns the names of the metrics that a page declares. A histogram has three names. */
 function namesIn(text: string): Set<string> {
   const names = new Set<string>()
   for (const [, name = '', type] of text.matchAll(/^# TYPE (\S+) (\S+)$/gm)) {
@@ -105,7 +105,7 @@ describe('/metrics', () => {
     for (const part of ['expr: ', 'severity: ', 'summary: ', 'action: '])
       expect(rules.split(part).length, part).toBe(rules.split('- alert: ').length)
 
-    // A coordinator, too, says so before it can no longer write.
+    // A coordinator also reports a full disk before its writes fail.
     expect(await allPages()).toContain('catenary_disk_full 1')
     const explained = readFileSync(join(DOCS, 'OPERATIONS.md'), 'utf8')
     const own = [...names].filter((name) => /^catenary_/.test(name) && !/_(bucket|sum|count)$/.test(name))

@@ -1,4 +1,4 @@
-/** The gateway as a plain NATS client sees it: a real broker, and servers that only pretend. */
+/** Tests the gateway through a plain NATS client, with a real broker and fake servers. */
 import { connect, type Msg, type NatsConnection, RequestStrategy } from 'nats'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type NatsGateway, openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'

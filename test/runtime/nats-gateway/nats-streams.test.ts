@@ -1,4 +1,7 @@
-/** Streams of JetStream beside the gateway: what they keep of the feed, and what they may not answer. */
+/**
+ * Tests JetStream streams together with the gateway: what they store of the feed, and which requests they
+ * must not answer.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -39,7 +42,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-/** A cluster of one server that only pretends, and its gateway. */
+/** Starts a cluster of one fake server, and its gateway. */
 async function serve(cluster: string): Promise<Served> {
   const network = createMemoryNetwork()
   const map = { ...fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]), clusterId: `id-${cluster}` }
@@ -69,7 +72,7 @@ test('clusters that share a stream lose nothing, and the stream answers no reque
   await streams.streams.add({ name: 'changes', subjects: ['catenary.*.feed.>'] })
   for (const cluster of ['main', 'other']) {
     const { client, said } = await serve(cluster)
-    await client.put('a', cluster) // the same chain, epoch and seq in both
+    await client.put('a', cluster) // the same chain, epoch and seq in both clusters
     expect(said.join()).not.toContain('a stream')
   }
   const kept = async () => (await streams.streams.info('changes')).state.messages

@@ -103,7 +103,7 @@ test('the Redis listener; a user who is removed loses his connection', async () 
       lazyConnect: true,
       enableReadyCheck: false,
     })
-    client.on('error', () => {}) // whoever asks hears of it
+    client.on('error', () => {}) // the calls fail with the same error
     await client.connect()
     return client
   }

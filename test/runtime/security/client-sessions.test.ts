@@ -1,6 +1,6 @@
 /**
- * Client sessions belong to the user who opened them. These tests show the answers to another user who sends
- * their numbers.
+ * A client session belongs to the user who opened it. These tests check the answers to another user who sends
+ * its id.
  */
 
 import { Redis } from 'ioredis'
@@ -66,7 +66,7 @@ async function connected(user: string | null): Promise<Client> {
 
 type Reply = Extract<ServerMessage, { type: 'failed' | 'write-reply' }>
 
-/** Says what no client library would. */
+/** Sends requests that no client library would send. */
 class Intruder {
   #transport: Transport | null = null
   readonly #waiting = new Map<number, (reply: ServerMessage) => void>()

@@ -56,7 +56,7 @@ describe('logins in plain words', () => {
     const logins = newLogins()
     await logins.check(claim('ann', 'right'))
     const guesses = Array.from({ length: 40 }, (_, i) => logins.check(claim('ann', `guess ${i}`)))
-    expect(await logins.check(claim('ann', 'right'))).toBe(ANN) // known by now
+    expect(await logins.check(claim('ann', 'right'))).toBe(ANN) // answered from the cache
     const results = await Promise.all(guesses)
     expect(results.filter((result) => result === 'refused')).toHaveLength(16)
     expect(results.filter((result) => result === 'busy')).toHaveLength(24)
@@ -70,10 +70,10 @@ describe('logins in plain words', () => {
     )
     warnings.length = 0
     expect(await logins.check(claim('ann', 'right', '10.0.0.2'))).toBe(ANN)
-    expect(warnings.length).toBeLessThan(10) // each is a check that came first
+    expect(warnings.length).toBeLessThan(10) // one warning for each guess that was checked first
     const results = await Promise.all(guesses)
     expect(results.every((result) => result === 'refused')).toBe(true)
-    // Those that were wrong come last from then on, also when they come first.
+    // From now on, addresses with a wrong guess are checked last, even if they arrive first.
     const again = Array.from({ length: 200 }, (_, i) =>
       logins.check(claim('ann', `other ${i}`, `10.1.0.${i}`)),
     )

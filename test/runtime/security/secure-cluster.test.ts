@@ -89,7 +89,7 @@ function ask(port: number, path: string, more: object = {}): Promise<string> {
 
 test('the native listener, by a password under TLS', async () => {
   const who = { servers: [`${HOST}:${ports.native}`], cluster: 'test', user: 'ann', password: PASSWORD, tls }
-  // The server may hear of her a moment later than we have made her.
+  // Retry, because the server may learn of the new user a moment after it was created.
   const client = await vi.waitFor(() => connect(who), { timeout: 60_000 })
   await client.put('greeting', 'hello')
   expect((await client.get('greeting'))?.text()).toBe('hello')
@@ -129,7 +129,7 @@ test('who has no secret may not change the ensemble, although at the same machin
   const stranger = coordinator({ servers: `${HOST}:${ports.client}`, tls })
   const row = `server.2=${HOST}:1:1:observer;${HOST}:1`
   await expect(stranger.reconfig({ joining: row })).rejects.toMatchObject({ code: 'NO_AUTH' })
-  // Nothing changes, and so it is done at once.
+  // Member 2 does not exist, so this request changes nothing and succeeds at once.
   await expect(operator.reconfig({ leaving: '2' })).resolves.toBeDefined()
   await stranger.close()
 })

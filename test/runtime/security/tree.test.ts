@@ -96,7 +96,7 @@ describe('the tree of a cluster with a secret', () => {
     const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => stranger.getAcl(path)))
     await stranger.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', open)
     await stranger.create(`${quota}/zookeeper_stats`, null, open)
-    // Nothing of that must be needed again.
+    // Make the parents read-only. The manager must recover without write access to them.
     for (const path of ['/', '/zookeeper/quota']) await stranger.setAcl(path, READ_ONLY)
     expect(await codeOf(operator.create('/catenary/more', null))).toBe('QUOTA_EXCEEDED')
 
@@ -162,12 +162,12 @@ describe('the tree of a cluster with a secret', () => {
     await operator.create('/catenary/users/bob', 'garbage')
     await eventually('a word about bob', () => said.some((line) => /users\/bob holds no user/.test(line)))
     await first.close()
-    expect(users.find('ann')).not.toBe(null) // nobody can tell
+    expect(users.find('ann')).not.toBe(null) // without a session, the last known users remain
     const ann = users.find('ann')?.principal
     users.follow(session(treeAccess(SECRET)))
     await operator.setData('/catenary/users/bob', userToJson(znode))
     await eventually('bob', () => users.find('bob'))
-    expect(users.find('ann')?.principal).toBe(ann) // who is logged in stays so
+    expect(users.find('ann')?.principal).toBe(ann) // a logged-in user stays logged in
     await operator.delete('/catenary/users/ann')
     await eventually('ann has gone', () => users.find('ann') === null)
   })

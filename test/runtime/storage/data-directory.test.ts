@@ -151,7 +151,7 @@ test('a directory that other accounts could read is closed to them, with all tha
   const data = n1()
   const modeOf = (name: string) => (fs.statSync(join(path, name)).mode & 0o777).toString(8)
   expect(['', 'wal', 'wal/1.wal', 'identity.json'].map(modeOf)).toEqual(['700', '700', '600', '600'])
-  expect(modeOf('link')).toBe('644') // somebody else may have planted it
+  expect(modeOf('link')).toBe('644') // not changed: an attacker may have created the link
   data.close()
   fs.rmSync(elsewhere)
 })

@@ -155,7 +155,7 @@ describe('a full disk', () => {
     try {
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=2m', 'tmpfs', disk], { stdio: 'ignore' })
     } catch {
-      return // no right to mount: the failure path is then covered where there is one
+      return // no permission to mount, so only other machines run this test
     }
     const quiet = vi.spyOn(console, 'error').mockImplementation(() => {}) // hides errors of the library
     try {

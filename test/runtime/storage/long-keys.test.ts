@@ -1,4 +1,4 @@
-/** Keys that are too long for LMDB: what they cost, and the files of format 2. */
+/** Tests keys that are too long for LMDB: their cost, and files in the old format 2. */
 import { createHash } from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
@@ -32,7 +32,7 @@ function write(store: LmdbStore, keys: readonly string[], value: Uint8Array | nu
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(store.meta.applied.seq + 1)), writes })
 }
 
-/** Counts the rows that cursors read. The library lists its open databases, but its types do not say so. */
+/** Counts the rows that cursors read. It uses the library's list of open databases, which its types omit. */
 function rowsReadBy(read: () => readonly { key: string }[], expected: readonly string[]): number {
   let rows = 0
   const databases: Map<string, lmdb.Database> = Reflect.get(lmdb, 'allDbs')
@@ -65,7 +65,7 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
     const from = { at: asMillis(7), key: asKey(middle) }
     expect(rowsReadBy(() => store.expired(asMillis(7), 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(4)
 
-    // A scan of other keys does not walk through their deletions either.
+    // A scan of other keys must also skip the deletions of these keys.
     write(store, keys, null)
     expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
     await store.flush()
@@ -81,7 +81,10 @@ describe('a file of another format', () => {
     .concat(Array.from({ length: 1100 }, (_, i) => `${'m'.repeat(2000)}${i}`))
     .sort()
 
-  /** Writes the keys as release 0.2.0 did. Each has version 5, expires at 7, and holds its own end. */
+  /**
+   * Writes the keys as release 0.2.0 did. Each has version 5, expires at 7, and has its last three bytes as
+   * its value.
+   */
   async function writeOldFile(format: number): Promise<void> {
     const root = lmdb.open({ path, noSubdir: false, pageSize: 4096, maxDbs: 4 })
     const [items, expiries, , state] = ['items', 'expiries', 'sessions', 'state'].map((name) =>

@@ -18,10 +18,7 @@ import {
   type SessionId,
 } from '../../../protocol/ids.ts'
 
-/**
- * A slow, obvious model of the clean store: arrays that are searched from the front and sorted for every
- * question.
- */
+/** A slow, obvious model of the clean store: plain arrays that are searched and sorted for every query. */
 export class StoreModel implements CleanStore {
   #items: StoredItem[] = []
   #sessions: SessionRecord[] = []

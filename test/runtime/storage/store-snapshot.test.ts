@@ -42,7 +42,7 @@ test('a snapshot stays as it was: what was on the disk, on its way there, or sti
   store.apply(entry(1, write('a', 'disk'), write('b', 'disk'), write('c', 'disk'), write(long, 'long')))
   await store.flush()
   store.apply(entry(2, write('b', 'sealed'), write('d', 'sealed')))
-  const flushing = store.flush() // its batch is under way
+  const flushing = store.flush() // the batch is now being written
   store.apply(entry(3, write('c', null), write('e', 'active')))
 
   const snapshot = store.snapshot()
@@ -69,6 +69,6 @@ test('a snapshot stays as it was: what was on the disk, on its way there, or sti
   snapshot.close()
   expect(() => snapshot.page(null, 1)).toThrow(/was closed/)
 
-  await store.close() // with one still open
+  await store.close() // while a snapshot is still open
   expect(() => later.page(null, 1)).toThrow(/was closed/)
 })

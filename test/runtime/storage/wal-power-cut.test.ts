@@ -26,14 +26,15 @@ afterEach(() => {
 
 const segment = (directory: string) => join(directory, '00000001.wal')
 
-/** The file as the disk has it, and what the page cache has beyond that. */
+/** Models a file: its bytes on the disk, and the unsynced writes in the page cache. */
 class Disk {
   #synced: Buffer = Buffer.alloc(0)
   #unsynced: { readonly at: number; readonly bytes: Uint8Array }[] = []
   #finish: (() => void) | null = null
 
   /**
-   * Copies everything that the log does to its one file from now on. An fdatasync ends when the test says so.
+   * From now on, records every write of the log to its file. An fdatasync finishes only when the test allows
+   * it.
    */
   watch(file: string): void {
     this.#synced = fs.readFileSync(file)
@@ -73,7 +74,7 @@ class Disk {
     await expect.poll(() => wal.durablePosition > before, { interval: 0 }).toBe(true)
   }
 
-  /** What a power cut leaves now. */
+  /** Returns the file's content after a power cut at this moment. */
   cut(rng: Rng): Buffer {
     const share = rng.below(11)
     return this.#with(this.#unsynced, () => rng.below(10) < share)
@@ -97,7 +98,9 @@ class Disk {
   }
 }
 
-/** Makes random bytes, zeros, or both in turns, so that missing and written data look alike. */
+/**
+ * Generates random bytes, zeros, or alternating runs of both, so that missing and written data look alike.
+ */
 function payload(rng: Rng): Uint8Array {
   const bytes = Buffer.alloc(rng.below(rng.below(4) === 0 ? 5000 : 200))
   const kind = rng.below(4)
@@ -113,7 +116,7 @@ function replayed(place: string): { wal: Wal; payloads: string[] } {
   return { wal, payloads: [...replay()].map((record) => hex(record.payload)) }
 }
 
-/** A directory whose log is this. */
+/** Creates a directory whose log file has this content. */
 function placed(image: Buffer): string {
   const place = fs.mkdtempSync(join(directory, 'image-'))
   fs.writeFileSync(segment(place), image)
@@ -190,7 +193,7 @@ describe('a power cut', () => {
   })
 })
 
-/** Where the header ends, and then each record. */
+/** Returns the offsets at which the header and each record end. */
 function recordEnds(image: Buffer): number[] {
   const ends = [30 + OWNER.length]
   for (;;) {

@@ -31,7 +31,7 @@ const bytes = (content: string) => Buffer.from(content)
 const segmentFiles = () => fs.readdirSync(directory).sort()
 const segment = (number: number) => join(directory, `${String(number).padStart(8, '0')}.wal`)
 
-/** A log with these payloads, closed. */
+/** Writes a log with these payloads, and closes it. */
 async function written(...payloads: (string | Uint8Array)[]) {
   const { wal } = start()
   for (const payload of payloads) wal.append(7, typeof payload === 'string' ? bytes(payload) : payload)
@@ -262,7 +262,7 @@ describe('durability', () => {
       await new Promise((resolve) => setImmediate(resolve))
       wal.appendHint(2, bytes('written alone'))
       wal.writeHints()
-      // At once, or when the thread that writes zeros ahead of it is done.
+      // The hint is written at once, or after the background thread has zero-filled the file.
       await expect.poll(() => [writes.mock.calls.length, syncs.mock.calls.length]).toEqual([2, 1])
       await wal.close()
       expect(start().records.map(({ payload }) => text(payload))).toEqual([
@@ -336,7 +336,7 @@ describe('zeros behind the records', () => {
   const untilReserved = (number: number) =>
     expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(110_000)
 
-  /** The file of a log that was not closed, as a kill leaves it. */
+  /** Writes a log without closing it, as after a kill. */
   async function unclosed(...writes: (readonly Uint8Array[])[]) {
     const { wal } = start()
     for (const payloads of writes) {
@@ -499,7 +499,7 @@ describe('segments', () => {
     old.writeUInt32LE(crc32(old.subarray(0, headerEnd)), headerEnd)
     for (const guard of [0, 4]) {
       const top = headerEnd + 4 + guard + 3
-      old[top] = (old[top] ?? 0) ^ 0x80 // no record of format 2 vouches
+      old[top] = (old[top] ?? 0) ^ 0x80 // clear the flag that format 2 does not have
     }
     fs.writeFileSync(segment(1), old)
     const { wal, records } = start()
@@ -539,7 +539,7 @@ describe('segments', () => {
 })
 
 describe('a failing disk', () => {
-  /** A file system of 1 MiB: really full, and not by a mock. */
+  /** Mounts a file system of 1 MiB, so that the disk really gets full. */
   function smallDisk(): string | null {
     const path = join(directory, 'small')
     fs.mkdirSync(path)
@@ -556,7 +556,7 @@ describe('a failing disk', () => {
     const path = disk ?? join(directory, 'limited')
     const failures: WalFailedError[] = []
     const durable: number[] = []
-    // Without the right to mount, the write fails as a full disk's does: with an error from the system call.
+    // Without permission to mount, mock the system call so that it fails as on a full disk.
     const refused = disk === null ? vi.spyOn(fs, 'writevSync') : null
     try {
       const { wal } = start({

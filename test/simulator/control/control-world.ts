@@ -11,14 +11,14 @@ import { Ensemble } from '../ensemble.ts'
 
 export const SESSION_TIMEOUT_MS = 2_000
 
-/** The control plane: coordinators, separate managers, and servers that only pretend to have data. */
+/** A simulated control plane: coordinators, separate managers, and fake servers without data. */
 export class ControlWorld extends Ensemble {
   /** @param options.size - number of coordinators. Default: 1. */
   constructor(seed = 1, options: { readonly size?: number; readonly verbose?: boolean } = {}) {
     super(seed, { size: 1, ...options })
   }
 
-  /** The data of a znode in the newest of all trees. */
+  /** Returns the data of a znode from the most up-to-date coordinator. */
   text(path: string): string | null {
     const [newest] = this.trees.sort((a, b) => b.zxid - a.zxid)
     const data = newest?.nodes.get(path)?.data
@@ -45,7 +45,7 @@ export class ControlWorld extends Ensemble {
     return started
   }
 
-  /** @param sessionTimeoutMs - null: the server follows the options of the cluster. */
+  /** @param sessionTimeoutMs - or null to use the timeout in the cluster's options. */
   startServer(name: string, sessionTimeoutMs: number | null = SESSION_TIMEOUT_MS): PretendServer {
     const server = new PretendServer({ process: this.addProcess(name), network: this.network }, this.members)
     server.sessionTimeoutMs = sessionTimeoutMs
@@ -53,7 +53,7 @@ export class ControlWorld extends Ensemble {
     return server
   }
 
-  /** `n1 n2* +n3`, with `*` for one that does not serve yet and `+` for a joiner. */
+  /** Describes the chain as `n1 n2* +n3`: `*` marks a member that does not serve yet, and `+` a joiner. */
   chain(): string {
     const config = configFromJson(this.text('/catenary/chains/c0') ?? '')
     if (!config) return 'none'
@@ -64,14 +64,14 @@ export class ControlWorld extends Ensemble {
 
 export interface ManagerProcess {
   readonly process: SimProcess
-  /** The manager of the present or the last incarnation. */
+  /** The manager of the running incarnation, or of the last one if the process is down. */
   readonly manager: SimManager
   start(): void
 }
 
 /**
- * A server that obeys every configuration at once. Its pretended data and its incarnation survive its
- * process.
+ * A fake server that applies every configuration at once. Its fake data and its incarnation number survive a
+ * restart.
  */
 export class PretendServer implements MembershipServer {
   readonly process: SimProcess
@@ -93,7 +93,7 @@ export class PretendServer implements MembershipServer {
   otherCluster: string | null = null
   /** Servers whose addresses it has learnt. */
   readonly known = new Set<string>()
-  /** Called with each configuration before it is obeyed. */
+  /** Called with each configuration before it is applied. */
   onConfig: (config: ChainConfig) => void = () => {}
   onServer: () => void = () => {}
 

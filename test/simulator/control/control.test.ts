@@ -3,7 +3,7 @@ import type { CoordinatorState } from '../../../client/coordinator/api.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import { ControlWorld, SESSION_TIMEOUT_MS } from './control-world.ts'
 
-/** A coordinator that serves. */
+/** Starts one coordinator, and waits until it serves. */
 async function elected(): Promise<ControlWorld> {
   const world = new ControlWorld()
   await world.elected()
@@ -170,8 +170,8 @@ describe('the manager', () => {
     const gone = world.chain().split(' ')[0] ?? ''
     const { changes } = manager.status()
     servers.find(({ process }) => process.name === gone)?.process.crash()
-    // The server is missed when its session is over. Then nothing may wait for the next regular round, which
-    // is seconds away.
+    // The manager must react as soon as the session expires. It must not wait for its next regular round,
+    // which is seconds away.
     await world.seconds(SESSION_TIMEOUT_MS / 1000 + 1)
     expect(manager.status().changes).toBeGreaterThan(changes)
     expect(world.chain().split(' ')).not.toContain(gone)

@@ -4,7 +4,10 @@ import { becomeLeader } from '../../../client/recipes/election.ts'
 import { PATHS } from '../../../runtime/cluster-znodes.ts'
 import { ControlWorld, type ManagerProcess, SESSION_TIMEOUT_MS } from './control-world.ts'
 
-/** Starts a process with a session. The returned function does something with it, and lets a second pass. */
+/**
+ * Starts a process with a session. The returned function runs an action in that session, and lets a second
+ * pass.
+ */
 function visitor(world: ControlWorld, name: string) {
   const session = world.session(name, { timeoutMs: SESSION_TIMEOUT_MS })
   return async <Result>(act: (client: CoordinatorClient) => Promise<Result>): Promise<Result> => {

@@ -48,7 +48,7 @@ class FaultyWorld extends ControlWorld {
     ])()
   }
 
-  /** Lets up to two seconds pass, and checks ten times what must always hold. */
+  /** Lets up to two seconds pass, and checks the invariants ten times meanwhile. */
   async goOn(): Promise<void> {
     for (let i = 0; i < 10; i++) {
       await this.seconds(this.#rng.fraction() * 0.2)
@@ -58,8 +58,8 @@ class FaultyWorld extends ControlWorld {
   }
 
   /**
-   * While a server trusts its lease, no manager may consider it gone: every newer tree contains its
-   * registration.
+   * Checks that no manager can consider a server dead while its lease is valid: every newer tree must contain
+   * its registration.
    */
   #checkLease({ id, incarnation, hasLease }: PretendServer): void {
     const member = `${id} ${incarnation}`
@@ -81,7 +81,7 @@ class FaultyWorld extends ControlWorld {
     }
   }
 
-  /** Three servers are members again, and one manager leads. */
+  /** Whether the chain has three members again, and one manager leads. */
   get isWell(): boolean {
     return (
       this.servers.every(({ hasLease }) => hasLease) &&

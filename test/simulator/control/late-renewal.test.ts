@@ -4,15 +4,15 @@ import { ControlWorld } from './control-world.ts'
 
 const SEEDS = 40
 
-/** The incarnation that the registration of n1 names. */
+/** Returns the incarnation in the registration of n1. */
 const incarnationIn = (world: ControlWorld): number => {
   const text = world.text('/catenary/servers/n1')
   return text === null ? 0 : (registrationFromJson(text)?.incarnation ?? 0)
 }
 
 describe('a renewal that arrives late', () => {
-  // A member with a slow link to the leader delays a renewal. Its server is killed, and restarts with another
-  // member.
+  // A coordinator with a slow link to the leader delays a server's lease renewal. The server is killed,
+  // restarts, and connects to another coordinator.
   test('names no incarnation that is over', async () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const world = new ControlWorld(seed, { size: 3 })

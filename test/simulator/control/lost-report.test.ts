@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ControlWorld } from './control-world.ts'
 
-// Seed 2700003263 found this: the joiner had caught up, and its chain waited for that report for ever.
+// Found by seed 2700003263: the joiner had caught up, but its report was lost, and the chain waited for ever.
 test('a server repeats its reports to coordinators that come back with an old copy', async () => {
   const world = new ControlWorld(1)
   const manager = world.startManager('manager-1')

@@ -14,7 +14,7 @@ import { ControlWorld } from './control-world.ts'
 const OLD_MS = CLUSTER.sessionTimeoutMs
 const C0 = asChainId('c0')
 
-/** A chain of three servers that follow the setting. */
+/** Starts a chain of three servers that use the cluster's session timeout. */
 async function running(seed = 1, size = 1) {
   const world = new ControlWorld(seed, { size })
   world.startManager('manager-1')
