@@ -20,15 +20,16 @@ import type { ServerContext } from '../server/context.ts'
 import type { HostEvent, HostOptions, ReplicaHost } from '../server/hosting/replica-host.ts'
 import type { DeferredStore } from '../server/storage/deferred-store.ts'
 
-/** Declares the messages of a protocol, and how they travel. */
+/** Converts a protocol's messages to and from the messages that servers exchange. */
 export interface Messages<Message> {
   pack(message: Message): ReplicaMessage
-  /** @throws {CodecError} it is no message of this protocol. */
+  /** @throws {CodecError} the message does not belong to this protocol. */
   unpack(message: ReplicaMessage): Message
 }
 
 /**
- * Declares messages that travel in the protocol's own bytes. `decode` throws `CodecError` for other bytes.
+ * Returns the `Messages` of a protocol that has its own encoding. `decode` throws `CodecError` for invalid
+ * bytes.
  */
 export const encodedMessages = <Message>(
   encode: (message: Message) => Uint8Array,
@@ -41,19 +42,19 @@ export const encodedMessages = <Message>(
   },
 })
 
-/** Everything that can happen to a replica whose protocol has these messages. */
+/** All events that a replica handles, given the message type of its protocol. */
 export type ProtocolEvent<Message> =
   | HostEvent
   | { readonly type: 'clock'; readonly nowMs: Millis; readonly wallMs: Millis }
   | { readonly type: 'message'; readonly from: ServerId; readonly message: Message }
-  /** The store would survive a power cut with everything that it held when `flushStore` was called. */
+  /** The store has flushed everything that it held when `flushStore` was called. */
   | { readonly type: 'store-flushed' }
-  /** The iteration ends. */
+  /** The iteration of the event loop ends, so the replica sends its batched messages. */
   | { readonly type: 'flush' }
 
 /**
- * Makes a record of the write-ahead log from a protocol's own bytes. Each replica numbers its own records 1,
- * 2, 3 and so on. A `durable` event names that number as `position.seq`.
+ * Wraps a protocol's own bytes in a record of the write-ahead log. Each replica numbers its own records 1, 2,
+ * 3 and so on. A `durable` event reports that number as `position.seq`.
  */
 export const encodedRecord = (number: number, payload: Uint8Array): LogRecord => ({
   type: 'encoded',
@@ -61,16 +62,20 @@ export const encodedRecord = (number: number, payload: Uint8Array): LogRecord =>
   payload,
 })
 
-/** The format of the log has room for an epoch in every record. Nobody reads that of an encoded one. */
+/** The log's format needs an epoch in every record. In an `encoded` record it is unused. */
 const RECORD_EPOCH = asEpoch(1)
-/** A new entry is written to the log, sent to the successor, and applied to the store. */
+/**
+ * How many times the bytes of a new entry are processed: it is logged, sent to the successor, and applied to
+ * the store.
+ */
 const ENTRY_COPIES = 3
 
 /**
- * The part of a host that all protocols share. It turns the server's calls into events for `run`, and offers
- * the effects that a protocol needs: send, persist and reply.
+ * The part of a host that all protocols share. A host runs one replica inside a server. This class turns the
+ * server's calls into events for `run`, and offers the effects that a protocol needs: send, persist and
+ * reply.
  *
- * @typeParam OwnEvent - events that the protocol gives to itself.
+ * @typeParam OwnEvent - events that the protocol sends to itself.
  */
 export abstract class BaseHost<Message, OwnEvent extends { readonly type: string } = never>
   implements ReplicaHost
@@ -80,7 +85,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   protected readonly server: ServerContext
   readonly #messages: Messages<Message>
   #isTouched = false
-  /** Whether its background work has had to wait for the next iteration. */
+  /** Whether background work was postponed to the next iteration. */
   #isPostponed = false
   #ticksSinceRead = 0
 
@@ -95,10 +100,10 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   abstract readonly held: ReplicaHost['held']
   abstract readonly status: ReplicaStatus
   abstract restore(records: readonly LogRecord[]): void
-  /** Makes one step of the protocol. */
+  /** Passes one event to the protocol. */
   protected abstract run(event: ProtocolEvent<Message> | OwnEvent): void
 
-  // What the server calls.
+  // Methods that the server calls.
 
   get keyCount(): number | null {
     return this.store.keyCount
@@ -147,7 +152,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.server.iteration.touch(this)
   }
 
-  // What the protocol calls.
+  // Methods that the protocol calls.
 
   send(to: ServerId, message: Message): void {
     this.server.outgoing.toServer(to, this.chain, this.#messages.pack(message))
@@ -179,12 +184,15 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.#listenerOf(request).reply(request, result)
   }
 
-  /** Whether anybody still waits for the answer to a request. */
+  /** Whether the client still waits for the reply to a request. */
   isWanted(request: RequestId): boolean {
     return this.#listenerOf(request).isWanted(request)
   }
 
-  /** Goes on with a request when the scheduler gives its connection time, unless nobody wants it by then. */
+  /**
+   * Continues a request when the scheduler next runs its connection's queue, unless the client has
+   * disconnected by then.
+   */
   later(request: RequestId, piece: () => void): void {
     this.#listenerOf(request).later(request, piece)
   }
@@ -193,7 +201,10 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     return request < 0 ? this.server.local : this.server.native
   }
 
-  /** Whether a step of background work may begin now. After a no, a `flush` follows in the next iteration. */
+  /**
+   * Whether a step of background work may begin now. If not, the replica gets a `flush` in the next
+   * iteration.
+   */
   mayWork(): boolean {
     this.#isPostponed = !this.server.iteration.hasTime
     return !this.#isPostponed

@@ -1,4 +1,4 @@
-/** Joins each protocol of the list in protocol/replication.ts to its code. */
+/** Maps each protocol listed in protocol/replication.ts to its implementation. */
 import type { Rng } from '../coordinator/raft/events.ts'
 import { PROTOCOLS, type Replication } from '../protocol/replication.ts'
 import type { HostOptions, ReplicaHost, ReplicationProtocol } from '../server/hosting/replica-host.ts'

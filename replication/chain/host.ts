@@ -21,7 +21,7 @@ import { Reconfigurations } from './reconfigurations.ts'
 export class ChainHost extends OutboxHost {
   readonly replica: Replica
   readonly #reconfigurations: Reconfigurations
-  /** The state just before the last tick. */
+  /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
   #wasIdle = false
 
@@ -106,6 +106,6 @@ export class ChainHost extends OutboxHost {
   }
 }
 
-/** Lets the simulator and tests look inside a host. Null: there is none, or it is not a chain's. */
+/** Returns a host's replica, for the simulator and tests. Returns null unless the host is a `ChainHost`. */
 export const chainReplicaOf = (host: ReplicaHost | null): Replica | null =>
   host instanceof ChainHost ? host.replica : null

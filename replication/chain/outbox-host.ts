@@ -10,7 +10,7 @@ import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import { BaseHost, type Messages } from '../base-host.ts'
 
-/** The wire knows the chain's messages, so they travel as they are. */
+/** The servers' codec already knows the chain's messages, so they need no wrapping. */
 const CHAIN_MESSAGES: Messages<ChainMessage> = {
   pack: (message) => message,
   unpack: (message) => {
@@ -20,8 +20,8 @@ const CHAIN_MESSAGES: Messages<ChainMessage> = {
 }
 
 /**
- * Is the `Outbox` of a `Replica` of chain/: each effect goes straight to the part of the server that carries
- * it out. Primary/backup uses it too, because it is built from the same code.
+ * Implements the `Outbox` of a `Replica` from chain/: it passes each effect directly to the part of the
+ * server that performs it. Primary/backup uses it too, because it is built from the same code.
  */
 export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> implements Outbox {
   abstract readonly replica: Replica
@@ -64,13 +64,13 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
 }
 
 /**
- * Returns what a registration may say about a replica's disk. Null if the replica never served or is no whole
- * copy.
+ * Describes the replica's data on disk, for the server's registration. Returns null if the replica never
+ * served or its snapshot is incomplete.
  */
 export function heldBy(replica: Replica): ReplicaHost['held'] {
   const { store, log, incoming } = replica
   if (store.meta.memberEpoch === 0 || incoming !== null) return null
-  // A chain that was served but never written to must also come back after a power cut.
+  // Use `memberEpoch` too, so that a chain without any entry can also restart after a power cut.
   const epoch = Math.max(store.meta.memberEpoch, log.lastPosition.epoch)
   const held = { epoch: asEpoch(epoch), last: log.last, commit: log.commit.seq }
   return isDamaged(replica) ? { ...held, unreadable: replica.unreadable?.seq ?? NO_SEQ } : held

@@ -1,7 +1,7 @@
 /**
- * Writes one log line for each new configuration of a chain, at its head: which servers left and joined, why,
- * and for how long no write committed. The line is written when the first write of the new epoch has
- * committed, or when it is clear that nobody writes.
+ * Logs one line at the head for each new configuration of a chain: which servers left and joined, why, and
+ * for how long no write committed. The line is written when the first write of the new epoch has committed,
+ * or after `QUIET_MS` without a write.
  */
 import { describe } from '../../chain/configuration.ts'
 import type { Replica } from '../../chain/state.ts'
@@ -9,7 +9,7 @@ import { type ChainConfig, headOf } from '../../protocol/chain-config.ts'
 import { type Epoch, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../../runtime/logger.ts'
 
-/** After this time without a write, the line is written without an end. */
+/** If no write commits within this time, the line is logged without the duration of the stall. */
 const QUIET_MS = 5000
 
 export class Reconfigurations {
@@ -19,11 +19,11 @@ export class Reconfigurations {
   readonly #logger: Logger
   #config: ChainConfig | null = null
   #commit: Seq = NO_SEQ
-  /** When an entry was last seen to commit; null: never in this process. */
+  /** When the last entry committed, or null if none has since the process started. */
   #committedMs: number | null = null
-  /** Since when entries have waited while none committed; null: none waits. */
+  /** Since when entries have been waiting without any commit, or null if no entry waits. */
   #waitingSinceMs: number | null = null
-  /** The change whose line is not written yet. */
+  /** The configuration change that has not been logged yet. */
   #open: {
     readonly before: ChainConfig | null
     readonly config: ChainConfig
@@ -41,7 +41,7 @@ export class Reconfigurations {
     if (reason !== null) this.#why = { epoch, reason }
   }
 
-  /** Looks at a replica that had something to do in this iteration. */
+  /** Updates the measurements after an iteration in which the replica handled events. */
   look(replica: Replica): void {
     const { config, log, nowMs } = replica
     if (config !== null && config.epoch > (this.#config?.epoch ?? 0)) this.#adopted(config, nowMs)
@@ -65,7 +65,10 @@ export class Reconfigurations {
     if (this.#open !== null && nowMs - this.#open.sinceMs > QUIET_MS) this.#close(null)
   }
 
-  /** @param committedMs - when the first write of the epoch committed; null: none did. */
+  /**
+   * Logs the pending change. @param committedMs - when the first write of the epoch committed, or null if
+   * none did.
+   */
   #close(committedMs: number | null): void {
     if (this.#open === null) return
     const { before, config } = this.#open

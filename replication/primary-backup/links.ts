@@ -1,5 +1,6 @@
 /**
- * The primary's side: a link to each backup, what is committed, and what a new primary must find out first.
+ * The primary's side of replication: it keeps a link to each backup, and decides which entries have
+ * committed.
  */
 import { advanceCommit } from '../../chain/commit.ts'
 import type { Outbox } from '../../chain/events.ts'
@@ -16,7 +17,10 @@ type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type Ack = Extract<ChainMessage, { type: 'ack' }>
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
-/** Makes a link for each other member, and for the joiner. Links to processes that still run are kept. */
+/**
+ * Creates a link for each other member, and for the joiner. A link is kept if its server has the same
+ * incarnation.
+ */
 export function arrangeLinks(state: PrimaryBackup, config: ChainConfig): void {
   const { links, replica } = state
   const others = [...config.members, ...(config.joining === null ? [] : [config.joining])].filter(
@@ -34,8 +38,8 @@ export function arrangeLinks(state: PrimaryBackup, config: ChainConfig): void {
 }
 
 /**
- * Makes the primary's replica as one link sees it. Its downstream end and its position in a chain of two
- * belong to the link. Everything else is shared.
+ * Creates the view of the primary's replica for one link. The view has its own `downstream` and its own
+ * position in a chain of two. All other fields are inherited from the replica.
  */
 function newLink(replica: Replica): Replica {
   const link: Replica = Object.create(replica)
@@ -51,16 +55,17 @@ export function onBackupLinks(state: PrimaryBackup, from: ServerId, message: Lin
   const before = link.downstream
   link.transfers = replica.transfers
   onLinkRequest(link, from, { ...message, last: meetingPoint(replica.log, message.last) }, out)
-  replica.transfers = link.transfers // snapshots are numbered for the life of the server, not of the link
-  // The other end may hold entries in memory only. Here only durable ones count as received.
+  replica.transfers = link.transfers // all links share one counter of snapshots
+  // The backup may have entries only in memory. In primary/backup, only durable entries count as received.
   if (link.downstream !== null && link.downstream !== before) link.downstream.received = NO_SEQ
 }
 
 /**
- * Finds the newest position of this log that a log which ends at `last` may also contain. All logs contain
- * the first entries of an epoch's primary, so both ends find the position where they differ within a few
- * rounds, and drop nothing that both have (Raft §5.3 backs up by terms in the same way). Common entries may
- * be committed. If a backup dropped them and then became the primary, they would be lost.
+ * Returns the newest position of this log that the other log, which ends at `last`, may also contain. Each
+ * log holds a prefix of the entries of an epoch's primary. So both ends find where their logs diverge within
+ * a few rounds, and drop no entry that both have (Raft §5.3 backs up by terms in the same way). This matters
+ * because a common entry may be committed. It would be lost if a backup dropped it and then became the
+ * primary.
  */
 export function meetingPoint(log: Log, last: Position): Position {
   for (let seq = Math.min(last.seq, log.last); seq >= log.base.seq; seq--) {
@@ -70,7 +75,7 @@ export function meetingPoint(log: Log, last: Position): Position {
   return last
 }
 
-/** A backup's `received` is what is durable there. */
+/** Handles a backup's ack. Its `received` is the last entry that is durable at that backup. */
 export function onBackupAck(state: PrimaryBackup, from: ServerId, message: Ack, out: Outbox): void {
   const link = state.links.get(from)
   const downstream = link?.downstream ?? null
@@ -84,7 +89,7 @@ export function onBackupSnapshotAck(state: PrimaryBackup, from: ServerId, messag
   if (link !== undefined) onSnapshotAck(link, from, message)
 }
 
-/** Commits what every member would still have after a power cut. */
+/** Commits the entries that are durable at every member. */
 export function decide(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state
   if (!replica.serving) return
@@ -92,7 +97,9 @@ export function decide(state: PrimaryBackup, out: Outbox): void {
   if (commit > replica.log.commit.seq) advanceCommit(replica, asSeq(commit), out)
 }
 
-/** The last entry that is durable at all members, perhaps except one; 0 while one of them has no link. */
+/**
+ * Returns the last seq that is durable at all members other than `without`, or 0 if one of them has no link.
+ */
 function leastDurable({ config, replica, links }: PrimaryBackup, without: ServerId | null): Seq {
   let least = durableOf(replica)
   for (const { server, incarnation } of config?.members ?? []) {
@@ -105,8 +112,8 @@ function leastDurable({ config, replica, links }: PrimaryBackup, without: Server
 }
 
 /**
- * Sends each backup the entries that it lacks. It learns what is durable elsewhere with the next entries or
- * heartbeat.
+ * Sends each backup the entries that it lacks. The durable seq of the other members is sent only with entries
+ * or a heartbeat.
  */
 export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state
@@ -120,7 +127,7 @@ export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
   }
 }
 
-/** Finds a backup that has been silent for too long, although both ends may seem to work. */
+/** Returns a backup that has been silent for `stallMs` or longer, or null if there is none. */
 export function stalledBackup({ links, replica }: PrimaryBackup): ServerId | null {
   for (const [server, { downstream }] of links)
     if (downstream !== null && replica.nowMs - downstream.heardAt >= replica.limits.stallMs) return server

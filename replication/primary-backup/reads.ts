@@ -1,6 +1,6 @@
 /**
- * Reads. The primary answers strong ones under its lease, or after all backups have confirmed it. Every
- * member answers eventual ones.
+ * The read path of primary/backup. The primary answers strong reads under its lease, or after all backups
+ * have confirmed that it is still the primary. Every member answers eventual reads.
  */
 
 import { failure } from '../../chain/commands/refusals.ts'
@@ -64,10 +64,16 @@ export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outb
   else onRead(state, { type: 'read', request, command, options }, out)
 }
 
-/** Only the primary decides what is committed, so that its clean store is the state. */
+/**
+ * Whether the primary may answer a strong read from its store now. It needs no version query, because it
+ * decides the commits itself.
+ */
 const mayAnswer = (state: PrimaryBackup): boolean => isReadable(state) && isLeaseValid(state.replica)
 
-/** Whether the primary has committed everything that its predecessor may have committed and shown. */
+/**
+ * Whether the primary has committed every entry that the former primary may have committed and returned to
+ * clients.
+ */
 const isReadable = ({ replica, readableFrom }: PrimaryBackup): boolean =>
   replica.log.commit.seq >= readableFrom
 
@@ -79,8 +85,8 @@ function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: 
 }
 
 /**
- * Answers reads at the end of an iteration. Without a lease, it asks the backups first. Later reads share the
- * next round.
+ * Answers the waiting reads at the end of an iteration. Without a lease, it first sends a barrier to all
+ * backups. Reads that arrive meanwhile share the next round.
  */
 export function askBackups(state: PrimaryBackup, out: Outbox): void {
   const { replica, config } = state
@@ -109,8 +115,8 @@ export function onBarrierReply(state: PrimaryBackup, from: ServerId, query: numb
 }
 
 /**
- * Answers the reads of a round. All members of this epoch confirmed the primary after the reads had begun, so
- * no other one can have committed anything before.
+ * Answers the reads of a round once all backups have replied. They confirmed this primary after the reads had
+ * begun, so no newer primary can have committed anything before the reads.
  */
 function answerRound(state: PrimaryBackup, out: Outbox): void {
   const { round } = state
@@ -119,7 +125,7 @@ function answerRound(state: PrimaryBackup, out: Outbox): void {
   answer(state, round.reads, out)
 }
 
-/** Handles a backup's confirmation for this epoch. */
+/** Replies to the primary's barrier, which confirms that this backup is still in the same epoch. */
 export function onBarrier(
   { replica, config }: PrimaryBackup,
   from: ServerId,

@@ -1,9 +1,8 @@
 /**
  * Primary/backup replication, for comparison with the chain (Chain Replication §4, CRAQ §1). The primary
- * takes writes and answers reads. It sends each entry to all backups at once, and commits it when it is
- * durable at every one. Log, store, exactly-once, links and snapshots are the chain's own code: each backup
- * is the tail of a chain of two whose head is the primary, and the primary is the head of as many such chains
- * over one log.
+ * accepts writes and answers reads. It sends each entry to all backups at once, and commits the entry when it
+ * is durable at all of them. Log, store, exactly-once, links and snapshots reuse the chain's code: the
+ * primary and each backup form a chain of two, and all these chains share the primary's log.
  */
 
 import type { WaitingRead } from '../../chain/events.ts'
@@ -25,15 +24,18 @@ export interface Round {
 }
 
 export interface PrimaryBackup {
-  /** This member's replica. Its configuration is that of `viewOf` for this member. */
+  /** This member's replica. Its configuration is the result of `viewOf` for this member. */
   readonly replica: Replica
   /** The configuration as the manager wrote it. */
   config: ChainConfig | null
-  /** The primary's replica as each link sees it, for backups and the joiner. It is empty at a backup. */
+  /**
+   * For each backup and the joiner, the view of the primary's replica that its link uses. It is empty at a
+   * backup.
+   */
   readonly links: Map<ServerId, Replica>
   /**
-   * The last entry that the former primary may have committed and shown. A primary answers no read
-   * before it has committed that entry.
+   * The last entry that the former primary may have committed and returned to clients. A new primary answers
+   * no read before it has committed that entry.
    */
   readableFrom: Seq
   waitingReads: WaitingRead[]
@@ -53,7 +55,10 @@ export function createPrimaryBackup(options: ReplicaOptions): PrimaryBackup {
   }
 }
 
-/** The first serving member that is not leaving; if all are leaving, the first serving one. */
+/**
+ * Returns the primary: the first serving member that is not leaving, or the first serving member if all are
+ * leaving.
+ */
 function primaryOf(config: ChainConfig): ServerId | null {
   const serving = config.members.filter((member) => member.serving)
   return (serving.find((member) => !member.leaving) ?? serving[0])?.server ?? null
@@ -65,7 +70,7 @@ export const isPrimary = ({ config, replica }: PrimaryBackup): boolean =>
   primaryOf(config) === replica.self &&
   memberOf(config, replica.self)?.incarnation === replica.incarnation
 
-/** Members in the order in which clients look for them: the primary first. */
+/** Returns the configuration with the primary as its first member, where clients send writes. */
 export function primaryFirst(config: ChainConfig): ChainConfig {
   const primary = primaryOf(config)
   const first = config.members.filter(({ server }) => server === primary)
@@ -73,8 +78,8 @@ export function primaryFirst(config: ChainConfig): ChainConfig {
 }
 
 /**
- * The configuration as one server sees it: the primary is the head of all, and a backup or joiner follows it
- * directly.
+ * Returns the configuration as a chain, as `server` sees it. The primary is the head, and a backup or joiner
+ * is its direct successor.
  */
 export function viewOf(config: ChainConfig, server: ServerId): ChainConfig {
   const primary = primaryOf(config)

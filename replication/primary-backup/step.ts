@@ -110,7 +110,8 @@ function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
   if (config.chain !== replica.chain || config.epoch <= (state.config?.epoch ?? -1)) return
   const wasPrimary = isPrimary(state)
   state.config = config
-  // Forget it, because it concerned the members of another epoch. The primary repeats it with each heartbeat.
+  // Reset `upstreamDurable`, because it described the members of the old epoch. The primary sends it again
+  // with each heartbeat.
   replica.upstreamDurable = replica.log.commit.seq
   onConfig(replica, viewOf(config, replica.self), out)
   takeBackRound(state)
@@ -147,7 +148,7 @@ function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, 
       return onBarrierReply(state, from, message.query, out)
     case 'version-query':
     case 'version-reply':
-      return // nobody here asks a tail
+      return // primary/backup has no version queries
     case 'expiry-query':
       return onExpiryQuery(replica, from, message, out)
     case 'expiry-verdict':
@@ -163,9 +164,9 @@ function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, 
 }
 
 /**
- * Links a backup to a new primary. It may hold uncommitted entries that only the dead primary sent, and has
- * to drop them. In a chain, no serving member holds more than its new predecessor, and the chain's code
- * asserts that. So the backup counts as not serving while it is linked.
+ * Links a backup to a new primary. The backup may have uncommitted entries of the old primary, and must drop
+ * them. The chain's code asserts that a serving member never has more entries than its new predecessor. So
+ * the backup counts as not serving during `onLinkAccept`.
  */
 function onPrimaryAccept(
   { replica }: PrimaryBackup,
@@ -184,7 +185,8 @@ function onPrimaryAccept(
   }
   replica.serving = false
   onLinkAccept(replica, from, message, out)
-  // A backup that receives a snapshot begins again from nothing, and serves when it is complete.
+  // A backup that receives a snapshot starts from an empty store, and serves again only when the snapshot is
+  // complete.
   if (replica.incoming === null) replica.serving = serving
 }
 
@@ -214,7 +216,7 @@ function flush(state: PrimaryBackup, out: Outbox): void {
   sendReport(replica, out)
 }
 
-/** Tells the primary what would survive a power cut here. */
+/** Sends the primary an ack with the last seq that is durable at this backup. */
 function ackDurable({ replica }: PrimaryBackup, out: Outbox): void {
   const { upstream, config, log } = replica
   if (upstream === null || !upstream.linked || config === null) return

@@ -28,14 +28,14 @@ export type QuorumCommand =
     }
   /** Deletes keys that the leader found expired, unless they have been written again. */
   | { readonly type: 'expire'; readonly wallMs: Millis; readonly keys: readonly Key[] }
-  /** Deletes parts of collections that have ended. Every replica finds the same ones. */
+  /** Deletes the parts of deleted collections. Every replica finds the same parts. */
   | { readonly type: 'empty-tombstones' }
-  /** Ends client sessions that have been silent for too long. */
+  /** Expires client sessions that have been idle for too long. */
   | { readonly type: 'expire-sessions'; readonly sessions: readonly SessionId[] }
 
 /**
- * `usersWrite` begins with its owner. Older logs contain writes without one. `orderedWrite` begins with its
- * owner, and its identity ends with the requests that it follows.
+ * The first byte of an encoded command. A `write` has no owner field. A `usersWrite` begins with its owner.
+ * An `orderedWrite` also has the owner, and its identity lists the requests that must precede it.
  */
 const KIND = {
   write: 0,

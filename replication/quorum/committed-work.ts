@@ -1,8 +1,8 @@
 import type { Scheduler, WorkQueue } from '../../server/scheduler.ts'
 
 /**
- * Applies committed commands in their order. Every member runs the programs of clients, and one message of
- * the leader can commit hundreds of them. So programs wait for the scheduler, and all that follows with
+ * Applies committed commands in order. Every member runs the clients' programs, and one message from the
+ * leader can commit hundreds of them. So programs go through the scheduler, and later commands queue behind
  * them. Otherwise the member would miss its heartbeats.
  */
 export class CommittedWork {
@@ -18,7 +18,7 @@ export class CommittedWork {
     return this.#count
   }
 
-  /** Runs a step behind all earlier ones: at once if it is short and none of them waits. */
+  /** Runs a step after all earlier ones. A short step runs at once if the queue is empty. */
   run(step: () => void, { mayBeLong }: { readonly mayBeLong: boolean }): void {
     if (this.#count === 0 && !mayBeLong) return step()
     this.#count++

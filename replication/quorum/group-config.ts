@@ -1,9 +1,15 @@
-/** Tells clients who leads a quorum: they send writes to the first member of the newest configuration. */
+/**
+ * Presents a Raft group to clients as a chain configuration. The leader is the first member, because clients
+ * send writes there.
+ */
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, type Epoch, type ServerId } from '../../protocol/ids.ts'
 
-/** The epoch of a group: above that of the manager, and growing with the term. */
+/**
+ * Returns the epoch that clients see in a Raft term. It is above the manager's epoch, and grows with the
+ * term.
+ */
 export const epochOf = (term: number): Epoch => asEpoch(1 + term)
 
 export function ledBy(group: ChainConfig, leader: MemberId, epoch: Epoch): ChainConfig {

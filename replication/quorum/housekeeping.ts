@@ -1,6 +1,6 @@
 /**
- * The leader's regular work, as at a chain's head: it expires keys, deletes what dead collections have
- * left and ends silent client sessions, with commands of its own.
+ * The leader's background work, as at a chain's head. It proposes commands that delete expired keys, delete
+ * the parts of deleted collections, and expire idle client sessions.
  */
 import { Budget } from '../../chain/background/budget.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
@@ -13,9 +13,11 @@ import type { QuorumCommand } from './commands.ts'
 export class Housekeeping {
   readonly #heard = new Map<SessionId, Millis>()
   #scannedAt: Millis | null = null
-  /** The session after which the search for idle ones goes on; null: none is under way. */
+  /** The session after which the search for idle sessions continues, or null if no search is in progress. */
   #sessionsAfter: SessionId | null = null
-  /** Number of proposed commands that are not applied yet. Further ones would only repeat them. */
+  /**
+   * Number of proposed commands that are not applied yet. Until it is 0, new commands would only repeat them.
+   */
   #pending = 0
 
   heard(session: SessionId, nowMs: Millis): void {
@@ -27,7 +29,10 @@ export class Housekeeping {
     if (this.#pending > 0) this.#pending--
   }
 
-  /** Called when the leader resigns. The next one gives all sessions the full time again. */
+  /**
+   * Called when this member stops being the leader. The next leader restarts the idle timeout of every
+   * session.
+   */
   forget(): void {
     this.#heard.clear()
     this.#pending = 0
@@ -62,7 +67,10 @@ export class Housekeeping {
   }
 }
 
-/** Returns as many expired keys as one command may delete. Each member reads their values to do that. */
+/**
+ * Returns as many expired keys as one command may delete. The values count against the budget, because each
+ * member reads them.
+ */
 function expiredKeys(store: CleanStore, budget: Budget, wallMs: Millis): Key[] {
   const keys: Key[] = []
   for (const { key } of store.expired(wallMs, budget.scanBounds.limit)) {

@@ -1,11 +1,11 @@
 /**
- * Reads at the leader without a round of messages (Raft §6.4.1 of the thesis). A member that has recently
- * heard the leader does not help another one to lead. So for that time after a quorum has heard the leader,
- * no other one can have committed anything.
+ * Lets the leader answer reads without a round of messages (Raft thesis §6.4.1). A member does not vote for a
+ * while after it has received a message from the leader. So for that time after a quorum has received the
+ * leader's heartbeat, no other leader can commit anything.
  *
- * Departs: the core forgets its leader with its term, for example after a late message of a candidate, and a
- * restart forgets everything. So members hold back votes by the clock alone, whatever the term, and for the
- * same time after each start.
+ * Departs: the Raft core forgets its leader when the term changes, for example after a late message from a
+ * candidate, and a restart forgets everything. So members refuse votes by the clock alone, whatever the term,
+ * and also for the same time after each start.
  */
 import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
@@ -13,9 +13,13 @@ import { type Raft, reachedByQuorum } from '../../coordinator/raft/state.ts'
 import type { Millis } from '../../protocol/ids.ts'
 import { DRIFT_BOUND, ELECTION_MIN_MS } from './limits.ts'
 
-/** Remembers when each heartbeat round began, and so when a quorum last followed. */
+/**
+ * Computes the leader's lease from the start time of the newest heartbeat round that a quorum has confirmed.
+ */
 export class LeaderLease {
-  /** Rounds of the present term, ascending. The first one is the newest that is confirmed. */
+  /**
+   * The heartbeat rounds of the current term, ascending. Rounds before the newest confirmed one are dropped.
+   */
   #rounds: { readonly round: number; readonly atMs: number }[] = []
   #term = -1
   #confirmed = 0
@@ -54,18 +58,21 @@ export class LeaderLease {
   }
 }
 
-/** Makes a member respect the leases of leaders that it has followed. */
+/** Keeps a member from voting while a leader may still have a lease. */
 export class Loyalty {
   /** Time of the leader's last message, or of this process's start. */
   #heardAtMs: number
   #leaderHeard = false
 
-  /** Begins with the present, because an earlier process may have heard a leader just now. */
+  /**
+   * Starts from the current time, because the process may have received a leader's message just before it
+   * restarted.
+   */
   constructor(nowMs: Millis) {
     this.#heardAtMs = nowMs
   }
 
-  /** When this process last heard the leader. */
+  /** When this process last received a message from the leader, or null if it never has. */
   get leaderHeardAtMs(): number | null {
     return this.#leaderHeard ? this.#heardAtMs : null
   }
@@ -79,7 +86,7 @@ export class Loyalty {
   }
 
   /**
-   * Whether a message has to be ignored for now, because it asks for help against a leader that may have a
+   * Whether a message must be ignored for now, because it requests a vote while the leader may still have a
    * lease.
    */
   forbids(message: RaftMessage, nowMs: Millis): boolean {

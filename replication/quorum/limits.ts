@@ -10,9 +10,9 @@ export const DRIFT_BOUND = 0.1
 const MiB = 1024 * 1024
 
 /**
- * A follower waits for 1.5 to 2.5 s for the leader. The mean of 2 s is the default session timeout of a data
- * server, so that a quorum and a chain notice a dead machine at about the same time. The heartbeat is the
- * chain's: 100 ms.
+ * A follower's election timeout is 1.5 to 2.5 s. The mean of 2 s is the default session timeout of a data
+ * server, so that a quorum and a chain notice a dead machine at about the same time. The heartbeat interval
+ * is the same as the chain's: 100 ms.
  */
 export const QUORUM_RAFT_LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,
@@ -29,9 +29,11 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
 }
 
 /**
- * Time for which a member that has heard the leader does not help another one. It is one tick shorter,
- * because the first tick of a timer may come at once.
+ * How long a member refuses votes after a message from the leader. It is one tick less than the shortest
+ * election timeout, because the first tick may come at once.
  */
 export const ELECTION_MIN_MS = (QUORUM_RAFT_LIMITS.electionTicksMin - 1) * QUORUM_TICK_MS
-/** A read without confirmation for so long is refused, and the client asks another member. */
+/**
+ * A read that the leader has not confirmed within this time is refused, and the client asks another member.
+ */
 export const READ_GIVE_UP_MS = 1_000

@@ -51,7 +51,10 @@ interface QuorumOptions extends HostOptions {
   readonly rng: Rng
 }
 
-/** Ticks in a row after a pause. Further ones are dropped, so that arrived messages come first. */
+/**
+ * Most ticks that are made up after a pause. Further ticks are dropped, so that waiting messages are handled
+ * before a timeout fires.
+ */
 const TICKS_AT_ONCE_MAX = 4
 
 type WriteEvent = Extract<HostEvent, { type: 'write' }>
@@ -79,7 +82,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   #ticks = 0
   #proposals: { readonly id: ProposalId; readonly command: Uint8Array }[] = []
   #proposalCount = 0
-  /** The request of each proposal; null: the leader's own command. */
+  /** The client request of each proposal, or null for a housekeeping command. */
   readonly #askers = new ShortLivedMap<ProposalId, RequestId | null>()
   /** The request that waits for each entry of this leader, by index. */
   readonly #waiters = new ShortLivedMap<number, RequestId>()
@@ -100,7 +103,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     })
   }
 
-  // What others see.
+  // State that the server and the read path use.
 
   /** Null before the group is formed, and after the disk has failed. */
   get raft(): Raft | null {
@@ -108,8 +111,8 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   }
 
   /**
-   * The members with the leader first, so that clients find it. Each one is newer than the one before, like a
-   * chain's configurations.
+   * The configuration for clients, with the leader first. Its epoch grows with each new leader, as a chain's
+   * epoch does.
    */
   get config(): ChainConfig | null {
     return this.#config ?? this.#group
@@ -136,7 +139,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     return this.#withLease && this.raft !== null ? this.#lease.endsAtMs(this.raft) : 0
   }
 
-  /** When the leader was last known to lead, which limits the age of a read. Null: unknown. */
+  /** When the leader was last known to be in office, or null if unknown. Bounded-age reads use it. */
   get heardAtMs(): number | null {
     const { raft } = this
     if (raft === null) return null
@@ -171,7 +174,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     }
   }
 
-  // An incarnation.
+  // Recovery and events.
 
   restore(records: readonly LogRecord[]): void {
     this.#recovered = recover(this, this.#log, records)
@@ -233,7 +236,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
       case 'session-lost':
       case 'incarnation':
       case 'peer-down':
-        return // Raft knows by itself who is there
+        return // Raft detects failures by itself
       case 'returned':
       case 'changes':
         return // this protocol does not declare these operations
@@ -249,7 +252,10 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     this.#lease.observe(raftHost.raft, this.#nowMs)
   }
 
-  /** Number of ticks by the clock, because timers may be early or late. */
+  /**
+   * The number of ticks that should have happened by now. It comes from the clock, because timers may be
+   * early or late.
+   */
   get #ticksDue(): number {
     return Math.floor(this.#nowMs / QUORUM_TICK_MS)
   }
@@ -276,7 +282,10 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     })
   }
 
-  /** Whether the core may see a message. The leader's lease depends on this. */
+  /**
+   * Whether a message may be passed to the Raft core. The leader's lease is safe only because some vote
+   * requests are not.
+   */
   protected mayHeed(message: RaftMessage): boolean {
     return !this.#withLease || this.#loyalty?.forbids(message, this.#nowMs) === false
   }
@@ -295,7 +304,8 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     const meta = { lastIndex: at.seq as number, lastTerm: at.epoch as number } as SnapshotMeta
     this.#stepped((host) => {
       const { log } = host.raft
-      // Ignore older states, and those of a leader, which have a record of their own.
+      // Ignore an older snapshot. Also ignore a snapshot received from a leader, which has its own log
+      // record.
       if (meta.lastIndex > log.snapshot.lastIndex && log.termAt(meta.lastIndex) === meta.lastTerm)
         host.onCompacted(meta)
     })
@@ -363,7 +373,9 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     return failure('NOT_HEAD', `${this.#self} is not the leader of ${this.chain}`)
   }
 
-  /** Fails the writes of a leader that has resigned. Other leaders may still commit them. */
+  /**
+   * Fails the pending writes when this member stops being the leader. A later leader may still commit them.
+   */
   #abandonWrites(reason: string): void {
     const waiters = [...this.#waiters.values()]
     this.#waiters.clear()
@@ -381,7 +393,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   }
 
   #apply(at: Position, command: QuorumCommand | null): void {
-    // The state of the leader may have replaced the store while this command has waited.
+    // A snapshot from the leader may have replaced the store while this command was queued.
     if (this.#failed || at.seq <= this.store.meta.applied.seq) return
     const { entry, answer } = applied(this.store, at, command, this)
     this.store.apply(entry)
@@ -389,13 +401,13 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
     const waiter = this.#waiters.get(at.seq)
     if (waiter === undefined) return
-    // All waiting requests belong to this term: they fail when it ends.
+    // The waiter belongs to this entry, because all waiting requests fail when the leader's term ends.
     this.#waiters.delete(at.seq)
     this.#writes++
     if (answer !== null) this.reply(waiter, answer)
   }
 
-  // What the core wants.
+  // Effects that the Raft core requests.
 
   readonly #user: RaftUser = {
     send: (to, message) => this.send(asServerId(to), message),
@@ -415,7 +427,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
       replaceStore(this.store, payload, meta)
       this.flushStore()
     },
-    touched: () => {}, // the server flushes after each iteration with a step
+    touched: () => {}, // not needed: the server flushes after every step's iteration
     failed: (error) => {
       throw error
     },

@@ -7,8 +7,8 @@ import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { encodedRecord } from '../base-host.ts'
 
 /**
- * Makes all earlier records void, except the term and the vote. The store is empty, and the leader will send
- * a snapshot.
+ * The type of a record that cancels all earlier records, except the term and the vote. The store is then
+ * empty, and the leader will send a snapshot.
  */
 const FORGET = 255
 const NO_BYTES = new Uint8Array(0)
@@ -19,8 +19,8 @@ export class QuorumLog implements RecordLog {
   #last = 0
   #forgetAt: number | null = null
   /**
-   * A leader's states on their way to the disk, with the records that have to follow each of them. The log
-   * may only say that a state has replaced it when that state is on the disk.
+   * For each received snapshot that is not on the disk yet, the records that must follow it. A record may say
+   * that a snapshot has replaced the log only after that snapshot is durable.
    */
   #replacing: LogRecord[][] = []
 
@@ -46,12 +46,12 @@ export class QuorumLog implements RecordLog {
     return this.#last
   }
 
-  /** A leader's state is on its way to the disk. Later records wait for it. */
+  /** Holds back later records until `stateFlushed`, because a snapshot is being written to the disk. */
   awaitState(): void {
     this.#replacing.push([])
   }
 
-  /** The oldest state that the log waits for is on the disk. */
+  /** Appends the records that were held back for the oldest snapshot, which is now durable. */
   stateFlushed(): void {
     for (const record of this.#replacing.shift() ?? []) this.#persist(record)
   }
@@ -65,10 +65,10 @@ export class QuorumLog implements RecordLog {
   }
 
   /**
-   * Makes the earlier records void, because the store held a torso and was emptied. Later records wait until
-   * the empty store is on the disk. Otherwise:
-   * 1. n3 takes the leader's entries from the first one on, and acknowledges them.
-   * 2. It crashes, and finds the torso again.
+   * Cancels the earlier records, because the store held an incomplete snapshot and was emptied. Later records
+   * wait until the empty store is on the disk. Otherwise:
+   * 1. n3 receives the leader's entries from the first one on, and acknowledges them.
+   * 2. It crashes, and finds the incomplete snapshot again.
    * 3. It forgets the entries that it has acknowledged.
    */
   forget(): void {
@@ -76,14 +76,16 @@ export class QuorumLog implements RecordLog {
     this.awaitState()
   }
 
-  /** Returns true once, when the log is durable up to `forget`. The emptied store may be flushed then. */
+  /**
+   * Returns true once, when the record of `forget` has become durable. The emptied store may then be flushed.
+   */
   hasForgotten(durable: number): boolean {
     if (this.#forgetAt === null || durable < this.#forgetAt) return false
     this.#forgetAt = null
     return true
   }
 
-  /** Reads the log after a restart, in the form of `RaftStorage`. Later records follow it. */
+  /** Converts the log's records for `RaftStorage` after a restart. New records continue their numbering. */
   read(records: readonly LogRecord[]): WalRecord[] {
     let found: WalRecord[] = []
     for (const record of records) {

@@ -10,11 +10,11 @@ export interface WaitingRead {
 }
 
 /**
- * Strong reads that wait for an index. Those of one iteration share a request, and the core lets several
- * iterations share a round.
+ * Strong reads that wait for a read index (ReadIndex). The reads of one iteration share one request to the
+ * Raft core, and the core lets several requests share one heartbeat round.
  */
 export class ReadRounds {
-  /** Reads of this iteration, and refused ones. */
+  /** Reads that the next request will cover: new reads, and retried ones. */
   #gathered: WaitingRead[] = []
   #refused: WaitingRead[] = []
   readonly #asked = new Map<ReadId, readonly WaitingRead[]>()
@@ -29,7 +29,10 @@ export class ReadRounds {
     this.#gathered.push(read)
   }
 
-  /** Makes the request for the core at the end of an iteration, if there is one. */
+  /**
+   * Groups the gathered reads into one request at the end of an iteration. Returns its id, or null if there
+   * are no reads.
+   */
   ask(): ReadId | null {
     if (this.#gathered.length === 0) return null
     const id = asReadId(++this.#ids)
@@ -47,12 +50,15 @@ export class ReadRounds {
     return reads
   }
 
-  /** Keeps reads without a confirmation, to ask again at the next tick. */
+  /** Keeps the reads of a request that the core has refused, to retry them at the next tick. */
   refused(id: ReadId): void {
     this.#refused.push(...this.ready(id))
   }
 
-  /** @returns reads that have waited for too long, and have to be refused. Unwanted ones are dropped. */
+  /**
+   * Retries the refused reads, and drops those whose client has disconnected. @returns the reads that have
+   * timed out.
+   */
   retry(nowMs: Millis, isWanted: (request: RequestId) => boolean): WaitingRead[] {
     if (this.#refused.length === 0) return []
     const wanted = this.#refused.filter(({ request }) => isWanted(request))

@@ -1,8 +1,8 @@
 /**
- * Reads of a quorum. Strong ones are answered by any member that has applied everything the leader had
- * committed when the read came (ReadIndex, Raft §8), or by the leader under its lease. Eventual ones show
- * what this member has applied, which is committed and may be stale. All are atomic, because the store stands
- * at one applied index.
+ * The read path of a quorum. Any member answers a strong read once it has applied everything that the leader
+ * had committed when the read arrived (ReadIndex, Raft §8). The leader may also answer under its lease. An
+ * eventual read returns what this member has applied, which is committed but may be stale. Every read is
+ * atomic, because the store is always at one applied index.
  */
 
 import { failure, refuseReadFields } from '../../chain/commands/refusals.ts'
@@ -84,7 +84,7 @@ export class QuorumReads {
       case 'strong':
         return this.#leads()
       case 'eventual':
-      case 'bounded-versions': // nothing that is not committed is ever shown
+      case 'bounded-versions': // a quorum never returns uncommitted values
         return atLeast <= store.meta.applied.seq
       case 'bounded-age':
         if (this.#quorumHost.committed.count > 0) return false
@@ -96,10 +96,13 @@ export class QuorumReads {
     }
   }
 
-  /** Whether it leads under its lease, and knows what earlier leaders have committed (Raft §8). */
+  /**
+   * Whether this member is the leader, has a valid lease, and has applied all that earlier leaders committed
+   * (Raft §8).
+   */
   #leads(): boolean {
     const { raft, nowMs, leaseUntilMs } = this.#quorumHost
-    // A follower may have shown what has committed and still waits here.
+    // A follower may already have returned a committed entry that is still queued here.
     if (this.#quorumHost.committed.count > 0) return false
     return raft?.role.type === 'leader' && nowMs < leaseUntilMs && raft.commit >= raft.role.noopIndex
   }

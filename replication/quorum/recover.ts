@@ -21,8 +21,8 @@ export function recover(
   const found = log.read(records)
   const torso = store.meta.receivingSnapshot
   if (torso) {
-    // The log that followed the old state is not enough. A quorum without this member has the leader's
-    // state.
+    // The store has an incomplete snapshot, which the log cannot repair. Start empty: a quorum without this
+    // member has the data.
     store.clear()
     store.setMeta({ receivingSnapshot: false })
   }
@@ -38,7 +38,8 @@ export function recover(
 }
 
 /**
- * The store may be on the disk before the term of its content. This member did not vote in that term then.
+ * Raises the stored term to that of the snapshot. The store may reach the disk before the term does, and then
+ * this member has not voted in that term.
  */
 export const atLeast = (
   hardState: StoredRaft['hardState'],

@@ -20,13 +20,13 @@ import { asMillis, type Key, type Position } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
-/** What decides about the effect of a command besides the state. */
+/** The inputs besides the state that determine a command's effect. */
 interface Rules {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
 }
 
-/** `answer` is for the client; null if there is none. */
+/** The entry that a command produces, and the reply to its client, if there is a client. */
 interface Applied {
   readonly entry: Entry
   readonly answer: WriteResult | Failure | null
@@ -35,8 +35,8 @@ interface Applied {
 /**
  * Turns a command into an entry, which the caller applies.
  *
- * @param at - epoch: the term; seq, which is the version of the written keys: the log index.
- * @param command - null: a no-op. It becomes an empty entry, so that the store's position is the applied
+ * @param at - `epoch` is the term. `seq` is the log index, which becomes the version of the written keys.
+ * @param command - null for a no-op. It becomes an empty entry, so that the store's position is the applied
  * index.
  * @param rules - they must be the same at every replica, or the states diverge.
  */
@@ -117,7 +117,7 @@ function appliedWrite(
     epoch: at.epoch,
     seq: at.seq,
     origin: identity === null ? null : originOf(identity, result),
-    // A command that finds an expired key deletes it, so that no replica shows it later.
+    // A command that finds an expired key deletes it, so that no replica returns it later.
     writes: withTombstones(store, expired.size === 0 ? writes : [...writes, ...[...expired].map(tombstone)]),
     sessions: opens ? openingOf(owner) : null,
   }
@@ -131,8 +131,8 @@ function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): F
 }
 
 /**
- * Exactly once (trap 13): the answer to a request that must not take effect, because it did before, or never
- * may. Null: it may.
+ * Returns the reply to a request that must not be executed, such as a retry (exactly once, trap 13). Returns
+ * null if the request may be executed.
  */
 function answerWithout(
   store: CleanStore,
@@ -154,7 +154,7 @@ function answerWithout(
     return failure('BAD_ARGUMENT', message)
   }
   const isFull = results.count >= limits.sessionResultsMax || results.bytes >= limits.sessionResultBytesMax
-  // Never refuse the lowest request without an answer: its answer lets the others be forgotten.
+  // Never refuse the oldest unanswered request: only after its reply can the stored results be dropped.
   if (!isFull || requestNumber === answeredBelow)
     return refuseUnlessLogged(identity, (earlier) => results.result(earlier))
   return failure(

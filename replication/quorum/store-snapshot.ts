@@ -1,6 +1,6 @@
 /**
- * Turns a store into bytes, for a follower that needs deleted entries. All of it is made in memory at once,
- * which is enough for a comparison, but not for a store of gigabytes.
+ * Serializes a store as a snapshot, for a follower that needs entries which the log no longer has. The whole
+ * snapshot is built in memory at once. That is enough for a comparison, but not for a store of gigabytes.
  */
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
@@ -71,7 +71,8 @@ function withLengths(pages: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Replaces the content of a store. After a crash on the way, the store says `receivingSnapshot`.
+ * Replaces the content of a store with a snapshot. If a crash interrupts it, the store's `receivingSnapshot`
+ * stays set.
  *
  * @throws {CodecError} the bytes do not come from `storeToBytes`.
  */
@@ -92,7 +93,9 @@ export function replaceStore(store: CleanStore, bytes: Uint8Array, meta: Snapsho
   store.setMeta({ applied, receivingSnapshot: false })
 }
 
-/** Sends the store to followers that need deleted entries, and takes a leader's. */
+/**
+ * Provides snapshots of the store for followers that are far behind, and receives a snapshot from the leader.
+ */
 export class StoreSnapshots implements SnapshotStore {
   readonly #store: CleanStore
   readonly #logBegins: () => number
@@ -101,7 +104,8 @@ export class StoreSnapshots implements SnapshotStore {
   #incoming: Uint8Array[] = []
 
   /**
-   * @param logBegins - returns the index after which the leader's log begins. Older snapshots are of no use.
+   * @param logBegins - returns the index after which the leader's log begins. A snapshot older than that is
+   * useless.
    */
   constructor(store: CleanStore, logBegins: () => number) {
     this.#store = store

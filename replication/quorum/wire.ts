@@ -1,6 +1,6 @@
 /**
- * Raft's messages as bytes. The core's arrays contain numbers, flags, nulls, bytes and
- * arrays: each is a byte for its kind, and then the value.
+ * Encodes Raft's messages. The core represents a message as an array of numbers, booleans, nulls, bytes and
+ * arrays. Each value is encoded as a tag byte and then its content.
  */
 
 import { fromWire, type RaftMessage, toWire } from '../../coordinator/raft/messages.ts'
