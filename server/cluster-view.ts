@@ -10,7 +10,7 @@ import type { Address } from '../protocol/transport.ts'
 import type { DataServerPorts } from './ports.ts'
 
 export class ClusterView {
-  /** These hear the keys of all requests, because every listener asks `refusalOf` about them. */
+  /** Callbacks that get the keys of every request. They are here because every listener calls `refusalOf`. */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
   readonly protocol: ProtocolTraits
   readonly #clusterId: string
@@ -20,9 +20,9 @@ export class ClusterView {
   /** Addresses of the Redis listeners. */
   readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number }>()
   #map: ClusterMap | null = null
-  /** The configurations that the map shows. */
+  /** The configurations that the map for clients contains. */
   readonly #shown = new Map<ChainId, ChainConfig>()
-  /** Calls that wait until both chains of a move are known as they are after it. */
+  /** Callbacks that wait until the new configurations of both chains of a slot move are known. */
   #waiting: (() => void)[] = []
 
   constructor(protocol: ProtocolTraits, clusterId: string, memory?: DataServerPorts['memory']) {
@@ -41,9 +41,8 @@ export class ClusterView {
   }
 
   /**
-   * Brings the map up to date. Both configurations of a move of slots are written at once, but heard of one
-   * after the other. In between, the map shows neither, so that no slot seems to belong to nobody or to two
-   * chains.
+   * Updates the map. The two configurations that end a slot move are written together, but arrive one after
+   * the other. Until both have arrived, the map has neither, so that every slot has exactly one owner in it.
    */
   #show(): void {
     for (const config of this.#chains.values())
@@ -57,19 +56,19 @@ export class ClusterView {
     return moved !== undefined && other !== undefined && lastMoveOf(other) < moved.number
   }
 
-  /** Whether the new owner of some slots is not known yet. */
+  /** Whether only one of the two configurations that end a slot move has arrived. */
   get isBetweenMaps(): boolean {
     return this.chains.some((config) => this.#isHalf(config))
   }
 
-  /** Calls `run` once the map tells where all slots are now. */
+  /** Calls `run` once the map has both configurations of every finished slot move. */
   afterMove(run: () => void): void {
     this.#waiting.push(run)
   }
 
   /**
-   * Keeps a server's address. It outlives the registration, because no server moves while the coordinators
-   * are away.
+   * Records a server's addresses, and returns whether they have changed. They are kept after the registration
+   * expires, because no server moves while the coordinators are down.
    */
   learnServer(registration: ServerRegistration): boolean {
     const { server, host, port, zone, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
@@ -84,7 +83,7 @@ export class ClusterView {
     return true
   }
 
-  /** Whether this server has ever been registered. */
+  /** Whether a registration of `server` has ever been seen. */
   knows(server: ServerId): boolean {
     return this.#addresses.has(server)
   }
@@ -95,7 +94,8 @@ export class ClusterView {
   }
 
   /**
-   * Returns the port for the chains that a server follows if it also leads one; null if it has no such port.
+   * Returns a server's second Redis address, which serves the chains that it does not head, or null if it has
+   * none.
    */
   redisReplicaAddress(server: ServerId): Address | null {
     const { host = '', replicaPort = 0 } = this.#redis.get(server) ?? {}
@@ -110,7 +110,9 @@ export class ClusterView {
     return [...this.#chains.values()]
   }
 
-  /** The newest configuration of each chain that this server has heard of, also before it was restarted. */
+  /**
+   * The newest configuration of each chain that this server has seen, including those from before a restart.
+   */
   get newestConfigs(): readonly ChainConfig[] {
     const newest = new Map(this.#memory?.configurations.map((config) => [config.chain, config]))
     for (const config of this.#chains.values())
@@ -118,7 +120,7 @@ export class ClusterView {
     return [...newest.values()]
   }
 
-  /** Whether this server has written down that a chain was removed. It never hosts that chain again. */
+  /** Whether this server has recorded on disk that a chain was removed. It never hosts that chain again. */
   isRemoved(chain: ChainId): boolean {
     return this.#memory?.configurations.some((config) => config.chain === chain && config.removed) === true
   }
@@ -134,7 +136,7 @@ export class ClusterView {
     return this.#map
   }
 
-  /** Returns why a command must not reach the replica of this chain; null: it may. */
+  /** Returns why a command must not be passed to the replica of this chain, or null if it may. */
   refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangesCommand): Failure | null {
     const missing = missingOperation(this.protocol, command)
     if (missing !== null) {
@@ -146,8 +148,8 @@ export class ClusterView {
   }
 
   /**
-   * Whether every key belongs to this chain, or is about to. A client with an old map may think so wrongly.
-   * The replica itself decides about slots that are on their way.
+   * Whether every key is in a slot that this chain owns or is receiving. A client with an old map may ask the
+   * wrong chain. For slots that are moving, the replica makes the final check.
    */
   #owns(chain: ChainId, keys: readonly Key[]): boolean {
     const config = this.#chains.get(chain)

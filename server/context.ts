@@ -20,8 +20,9 @@ import type { Scheduler } from './scheduler.ts'
 import type { ChainLog, LogDurability } from './storage/chain-log.ts'
 
 /**
- * The parts of one data server. Each part that needs others, and each replica's host, is given this one
- * object. `DataServer` makes the parts in the order below, so a constructor may use only those above its own.
+ * The parts of one data server. Every part that needs other parts, and every replica's host, is given this
+ * object. `DataServer` creates the parts in the order below, so a part's constructor may use only the parts
+ * above it.
  */
 export interface ServerContext {
   readonly id: ServerId
@@ -30,13 +31,13 @@ export interface ServerContext {
   readonly ports: DataServerPorts
   /** The configurations and addresses that this server knows. */
   readonly view: ClusterView
-  /** Ends each iteration of the event loop, and gives the ticks. */
+  /** Finishes each iteration of the event loop, and sends the ticks. */
   readonly iteration: Iteration
   /** Shares the event loop between all clients. */
   readonly scheduler: Scheduler
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
-  /** Limits what all chains together have on the way to another server. */
+  /** Limits the bytes that all chains together have in flight to another server. */
   readonly shares: LinkShares
   /** Decodes what servers and native clients send. */
   readonly incoming: Incoming
@@ -44,9 +45,9 @@ export interface ServerContext {
   readonly outgoing: Outgoing
   /** Routes the messages between servers. */
   readonly peers: Peers
-  /** Takes the requests of native clients. They have numbers above zero. */
+  /** Handles the requests of native clients. Their request ids are positive. */
   readonly native: NativeListener
-  /** Takes the requests of this process's other listeners. They have numbers below zero. */
+  /** Handles the requests of this process's other listeners. Their request ids are negative. */
   readonly local: LocalCalls
   /** Decides which clients may answer reads from their caches. */
   readonly delegations: Delegations
@@ -55,7 +56,10 @@ export interface ServerContext {
   readonly durability: LogDurability
   /** Null while the disk works. */
   readonly storageError: Error | null
-  /** Leaves every chain, because this server can promise nothing. The process stays up to say why. */
+  /**
+   * Leaves every chain, because this server can no longer store anything durably. The process stays up to
+   * report the error.
+   */
   failStorage(error: Error): void
   status(): DataServerStatus
 }
@@ -68,15 +72,15 @@ export interface DataServerOptions {
   readonly fsync: FsyncPolicy
   readonly protocol: ReplicationProtocol
   readonly limits?: Partial<ChainLimits>
-  /** Default: none. */
+  /** Runs programs, such as batches of Redis commands. Default: none. */
   readonly programRunner?: ProgramRunner
   /** Interval of retries, heartbeats and expiry. Default: that of the protocol. */
   readonly tickMs?: number
-  /** Whether ticks are rarer while nothing is to do. Default: true. */
+  /** Whether an idle server ticks less often. Default: true. */
   readonly rests?: boolean
-  /** Hears what a replica has to tell the manager. */
+  /** Called with each report of a replica for the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
-  /** Hears of a server that speaks to this one although the coordinators have not announced it. */
+  /** Called when a message arrives from a server that the coordinators have not announced. */
   readonly onUnknownServer?: (server: ServerId) => void
   /** The disk has failed, and this server has left every chain. */
   readonly onStorageFailed: (error: Error) => void

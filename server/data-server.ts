@@ -1,7 +1,7 @@
 /**
- * A data server hosts replicas of one or more chains in one process (ARCHITECTURE §8). This file makes its
- * parts, and takes what the coordinators say. It runs in any world that gives it the ports; `openDataServer`
- * gives it the real one.
+ * A data server hosts replicas of one or more chains in one process (ARCHITECTURE §8). This file creates the
+ * server's parts, and passes updates from the coordinators to them. Clock, disk and network come through
+ * ports: `openDataServer` provides real ones, and the simulator virtual ones.
  */
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
@@ -46,7 +46,7 @@ export class DataServer implements ServerContext {
   readonly delegations: Delegations
   readonly log: ChainLog
   readonly durability: LogDurability
-  /** The manager's notes on the chains, and the zxid that brought them. Null: none has come yet. */
+  /** The manager's notes on the chains, and the zxid of their last change. Null until they have been read. */
   managerNotes: { readonly zxid: number; readonly notes: readonly ChainNote[] } | null = null
   /** Port of this server's http listener, which status pages show. 0: it has none. */
   httpPort = 0
@@ -57,7 +57,8 @@ export class DataServer implements ServerContext {
   #isClosed = false
 
   /**
-   * Recovers what the disk holds. Nothing is served before the coordinators have admitted this incarnation.
+   * Recovers the replicas from the disk. Nothing is served before the coordinators have admitted this
+   * incarnation.
    *
    * @throws if the log cannot be read, or a store cannot be opened.
    */
@@ -91,14 +92,17 @@ export class DataServer implements ServerContext {
     this.replicas.restore(records)
   }
 
-  /** Begins to take part. @param address - where peers and clients dial; null where names are enough. */
+  /**
+   * Connects the server to the network, and starts the ticks. @param address - the server's own address, or
+   * null if the transport needs none.
+   */
   listen(carrier: Carrier, address: Address | null): void {
     this.outgoing.carrier = carrier
     this.#address = address
     this.iteration.startTicks()
   }
 
-  /** Stops serving at once, then puts everything on the disk. */
+  /** Stops serving at once, then flushes and closes the stores and the log. */
   async stop(): Promise<void> {
     if (this.#isClosed) return
     this.loseSession()
@@ -110,14 +114,14 @@ export class DataServer implements ServerContext {
     await this.#wal.close()
   }
 
-  /** Tells every replica what time it is, before something that has arrived is handled. */
+  /** Updates the clock of every replica. Call it before handling new input. */
   tellTime(): void {
     const nowMs = this.replicas.tellTime()
     this.local.times.arrived(nowMs)
     this.native.times.arrived(nowMs)
   }
 
-  /** The link to a server or client broke. Messages on the way may be lost. */
+  /** Handles a broken link to a server or client. Messages in flight may be lost. */
   onDown(peer: string): void {
     this.incoming.onDown(peer)
     this.native.onClientDown(peer)
@@ -132,7 +136,7 @@ export class DataServer implements ServerContext {
     this.options.onStorageFailed(error)
   }
 
-  // What the membership tells and asks. `MembershipServer` describes each of these.
+  // Methods that the membership calls. `MembershipServer` documents them.
 
   learnConfig(config: ChainConfig, reason: string | null = null): Promise<void> {
     if (this.#storageError !== null) return DONE
@@ -193,13 +197,13 @@ export class DataServer implements ServerContext {
     return this.#storageError
   }
 
-  // What listeners and operators see.
+  // Methods for listeners and operators.
 
   get address(): Address | null {
     return this.#address
   }
 
-  /** Returns the host of this server's replica of a chain; null: it has none. */
+  /** Returns the host of this server's replica of a chain, or null if there is no such replica. */
   hosted(chain: ChainId): ReplicaHost | null {
     return this.replicas.get(chain) ?? null
   }

@@ -1,17 +1,20 @@
 /**
- * Drives a data server (ARCHITECTURE §8). Everything that arrives in one iteration of the event loop is fed
- * to the replicas first. Then `end` runs the phases once, in an order on which the durability of writes
- * rests. So each peer gets one payload, and the log gets one write: a group commit.
+ * Drives a data server (ARCHITECTURE §8). All input of one iteration of the event loop goes to the replicas
+ * first. Then `end` performs the effects, in an order on which durability depends. So each peer gets one
+ * payload, and the log gets one write (group commit).
  */
 import type { Timer } from '../protocol/timers.ts'
 import type { ServerContext } from './context.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 
-/** No step of background work begins when the replicas have taken this long to end an iteration. */
+/** No new background work starts once flushing the replicas has taken this long in an iteration. */
 const BACKGROUND_MS = 10
-/** A server rests after this many ticks in which nothing was to do. */
+/** After this many idle ticks, a server ticks less often. */
 const IDLE_TICKS = 8
-/** Ticks are this many times rarer then. A heartbeat must still come within `4 * retryMs`. */
+/**
+ * An idle server's tick interval is this many times longer. A heartbeat must still be sent within `4 *
+ * retryMs`.
+ */
 const RESTING_FACTOR = 4
 
 export class Iteration {
@@ -28,22 +31,25 @@ export class Iteration {
     this.#server = server
   }
 
-  /** Notes that a replica has handled events in this iteration. The caller names each replica once. */
+  /**
+   * Marks a replica to be flushed at the end of this iteration. Call it at most once per replica and
+   * iteration.
+   */
   touch(hosted: ReplicaHost): void {
     this.#touched.push(hosted)
     this.schedule()
   }
 
   /**
-   * Whether a replica that is being flushed may still do background work. One that may not goes first in
-   * the next iteration. This work does not share the scheduler with the clients: a thousand connections would
-   * leave it a thousandth of the time, and could write keys faster than it deletes them.
+   * Whether the replica that is being flushed may still do background work. If not, it is flushed first in
+   * the next iteration. Background work bypasses the scheduler: a thousand connections would leave it a
+   * thousandth of the time, and could write keys faster than it deletes them.
    */
   get hasTime(): boolean {
     return this.#server.ports.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
   }
 
-  /** Makes this iteration end even if no replica was touched. */
+  /** Schedules `end` for this iteration, even if no replica was touched. */
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
@@ -51,8 +57,8 @@ export class Iteration {
   }
 
   /**
-   * Runs the clients' work that waits, and carries out what the iteration has caused. If clients have more
-   * work than time, the messages of replication leave before it, too.
+   * Runs the clients' queued work, and then performs the iteration's effects. If the scheduler has a backlog,
+   * the replicas' pending effects are also performed first, so that replication does not wait for clients.
    */
   readonly end = (): void => {
     if (this.#isOver) return
@@ -64,7 +70,7 @@ export class Iteration {
     scheduler.endIteration()
   }
 
-  /** Ends this iteration at once. No other one follows, and no tick. */
+  /** Ends this iteration at once, and stops all further iterations and ticks. */
   endLast(): void {
     this.#carryOut()
     this.#isOver = true
@@ -72,29 +78,29 @@ export class Iteration {
   }
 
   /**
-   * The successor hears of an iteration's entries before our disk does, so that its fdatasync runs while ours
-   * does (ARCHITECTURE §3.1). An answer to a write never rests on the records of its own iteration: the
-   * replica gives it only after they are durable.
+   * Sends the iteration's messages, and then writes the log. In this order, the successor's fdatasync
+   * overlaps with ours (ARCHITECTURE §3.1). The order is safe, because a replica answers a write only after
+   * its record is durable, never in the same iteration.
    */
   #carryOut(): void {
     const touched = this.#touched
     this.#touched = []
     const { durability, log, replicas, peers } = this.#server
-    // Without fdatasync a record counts as durable once it is written, and the messages of this iteration may
-    // say so.
+    // Without fdatasync, a record counts as durable once it is written, and this iteration's messages may
+    // report that. So write first.
     if (durability.policy === 'never') log.write()
     for (const { config } of touched) if (config !== null) replicas.remember(config)
     this.#flushReplicas(touched)
     this.#send()
     log.write()
-    // Stores apply what has committed only now: the ack that says so to the predecessor has left already.
+    // Apply committed entries to the stores only now, after the ack has been sent to the predecessor.
     for (const { store } of touched) store.endIteration()
     for (const { chain, config } of touched) if (config?.removed) replicas.remove(chain)
     peers.deliverOwn()
     if (this.#isResting && touched.some(({ isIdle }) => !isIdle)) this.#wake()
   }
 
-  /** Lets each replica put what the iteration has caused into one message for each neighbour. */
+  /** Lets each replica batch this iteration's output into one message for each neighbour. */
   #flushReplicas(touched: readonly ReplicaHost[]): void {
     const { replicas, shares, ports } = this.#server
     this.#flushingSinceMs = ports.clock.nowMs()
@@ -111,8 +117,8 @@ export class Iteration {
   }
 
   /**
-   * Begins to give ticks, and fewer of them while nothing is to do. Each tick and each heartbeat wakes a
-   * process, and that is nearly all that an idle server costs.
+   * Starts the tick timer, which slows down while the server is idle. Ticks and heartbeats wake the process,
+   * and are nearly all the CPU cost of an idle server.
    */
   startTicks(): void {
     this.#tickEvery(1)
@@ -129,7 +135,7 @@ export class Iteration {
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
     if (native.mapHolders.tick()) this.schedule()
-    replicas.confirmDurable() // also what was held back for a store that did not keep up
+    replicas.confirmDurable() // includes entries held back for a slow store
     replicas.stepAll({ type: 'tick' })
     if (options.rests === false || !replicas.areIdle) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)

@@ -1,4 +1,7 @@
-/** The ports through which a data server uses its world: a real one (`openDataServer`) or the simulator's. */
+/**
+ * The interfaces through which a data server uses clock, disk and network. `openDataServer` provides real
+ * ones, and the simulator virtual ones.
+ */
 import type { LogRecord } from '../chain/events.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ServerMessage } from '../protocol/client-messages.ts'
@@ -13,15 +16,15 @@ import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
 import type { DurableStore } from './storage/durable-store.ts'
 
 export interface DataServerPorts {
-  /** A clock for leases, in milliseconds that only grow, and the wall clock as of the last `nowMs`. */
+  /** A monotonic clock in milliseconds, for leases, and the wall-clock time at the last call of `nowMs`. */
   readonly clock: { nowMs(): number; readonly wallMs: number }
-  /** A clock that measures the work of clients, and is read very often. Absent: `clock` does that. */
+  /** A clock for measuring the work of clients, which is read very often. Default: `clock`. */
   readonly stopwatchMs?: () => number
   readonly timers: Timers
   readonly logger: Logger
-  /** Calls `run` once, when everything that arrives at about this moment has arrived, and never at once. */
+  /** Calls `run` once, after all input of the current iteration has been handled, and never synchronously. */
   readonly atIterationEnd: (run: () => void) => void
-  /** Takes an error that nobody expects and no caller waits for. It must end the process. */
+  /** Handles an unexpected error of a background task. It must end the process. */
   readonly onBug: (error: unknown) => void
   /**
    * Opens the write-ahead log. `records` is its content, and must be read to the end before the first append.
@@ -34,22 +37,22 @@ export interface DataServerPorts {
   /** Names the chains that have a store here. */
   storedChains(): Iterable<ChainId>
   openStore(chain: ChainId, events: StoreEvents): DurableStore
-  /** Deletes a store that is not open, if there is one. @throws where the disk refuses. */
+  /** Deletes a store that is not open, if it exists. @throws if the disk fails. */
   deleteStore(chain: ChainId): void
   /** Describes the disk that holds all data. Absent: there is always room. */
   disk?(): DiskSpace
-  /** Keeps what this server knows of the cluster. Absent: it remembers nothing. */
+  /** Stores on disk what this server knows about the cluster. If absent, nothing is stored. */
   readonly memory?: {
     readonly options: ClusterOptions | null
     readonly configurations: readonly ChainConfig[]
-    /** Keeps a configuration, which is durable on return. @throws where the disk refuses. */
+    /** Stores a configuration, which is durable on return. @throws if the disk fails. */
     learn(config: ChainConfig): void
-    /** Whether this server has ever let clients answer reads by themselves. */
+    /** Whether this server has ever granted a delegation to a client. */
     readonly delegated: boolean
-    /** Sets `delegated`, which is durable on return. @throws where the disk refuses. */
+    /** Sets `delegated`, which is durable on return. @throws if the disk fails. */
     learnDelegated(): void
   }
-  /** Tells what `status` shows of this process. */
+  /** Returns the facts about this process that `status` reports. */
   resources(): {
     readonly version?: string
     readonly residentBytes: number
@@ -58,7 +61,7 @@ export interface DataServerPorts {
   }
 }
 
-/** Counts what a server has sent to others, and its waits for the disk, since it started. */
+/** Counts what a server has sent to other servers, and the syncs of its log, since it started. */
 export interface Traffic {
   /** Messages of the replication protocol. Several share a payload. */
   readonly messages: number
@@ -69,14 +72,19 @@ export interface Traffic {
 
 export interface WalEvents {
   onDurable(): void
-  /** Whether nobody would be delayed if this thread waited for a quick disk. Absent: somebody would. */
+  /**
+   * Whether the log may block this thread to sync a fast disk, because no request would be delayed. Default:
+   * false.
+   */
   mayBlock?(): boolean
-  /** The disk refuses, so nothing more becomes durable. */
+  /** The disk has failed, so nothing more becomes durable. */
   onFailure(error: Error): void
 }
 
 export interface StoreEvents {
-  /** The store would survive a power cut without the log up to here, and so would its `memberEpoch`. */
+  /**
+   * The store is durable up to `applied`, with this `memberEpoch`, so it no longer needs the log up to there.
+   */
   onFlushed(applied: Position, memberEpoch: Epoch): void
   onFailure(error: Error): void
 }
@@ -88,9 +96,12 @@ export interface StoredRecord {
   readonly walPosition: number
 }
 
-/** The server's one log. Positions are consecutive. `Wal` in storage/wal says what the methods promise. */
+/**
+ * The write-ahead log that all replicas of a server share. Positions are consecutive. The class `Wal`
+ * documents the methods.
+ */
 export interface ServerWal {
-  /** Every record up to here would survive, in the sense of the fsync policy. */
+  /** Every record up to here is durable, as the fsync policy defines it. */
   readonly durablePosition: number
   readonly lastPosition: number
   /** The fsync policy that applies now. Absent: the one that it was opened with. */
@@ -111,18 +122,18 @@ export interface RecordWriter {
    * @returns the position of the last one.
    */
   append(chain: ChainId, records: readonly LogRecord[]): number
-  /** Appends a record that is worth no write and no fdatasync of its own. */
+  /** Appends a record that may be lost, so it causes no write and no fdatasync of its own. */
   appendHint(chain: ChainId, record: LogRecord): void
 }
 
-/** Sends the messages of an iteration. It may keep what it is given. */
+/** Sends the messages of an iteration. It may keep the arrays that it is given. */
 export interface Carrier {
   toServer(to: ServerId, items: readonly ChainItem[]): void
-  /** @returns false if this client is gone, or too slow and about to be cut off. */
+  /** @returns false if this client has disconnected, or is too slow and is being disconnected. */
   toClient(to: string, messages: readonly ServerMessage[]): boolean
   /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
   waitingBytes?(to: string): number
-  /** Stops or resumes reading from a client. Absent: the network cannot hold a sender back. */
+  /** Pauses or resumes reading from a client. Absent if the network has no backpressure. */
   setPaused?(client: string, isPaused: boolean): void
   /** Breaks the link with a client that has sent something wrong, or too much. */
   refuse?(client: string, reason: string): void

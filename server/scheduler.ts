@@ -1,45 +1,53 @@
 /**
  * Shares the event loop of a data server between its clients, of every protocol (ARCHITECTURE §8).
  *
- * Each connection has a `WorkQueue`. All queues together get a budget in each iteration of the event loop.
- * Replication, leases and timers do not pass through here, so they wait for one budget and one piece at most.
- * The queue that has used the least time goes first: this is start-time fair queueing (Goyal, Vin and Cheng,
- * 1996). The cost of a piece is not known before it runs, so it is measured.
+ * Each connection has a `WorkQueue` of *pieces*, which are units of work that cannot be interrupted. All
+ * queues together get a time budget in each iteration of the event loop. Replication, leases and timers
+ * bypass the scheduler, so they wait for at most one budget and one piece. The queue that has used the least
+ * time runs first: this is start-time fair queueing (Goyal, Vin and Cheng, 1996). The cost of a piece is not
+ * known before it runs, so it is measured.
  *
  * When hundreds of connections begin long pieces together, none of them has used any time yet, and a short
- * request would wait for all of them. So a queue that has been idle, and whose last run was short, goes to a
- * list of *sparse* queues first, as in FQ-CoDel (RFC 8290). That list gets at most half of the time.
+ * request would wait for all of them. So a queue that has been idle, and whose last run was short, joins a
+ * list of *sparse* queues that have priority, as in FQ-CoDel (RFC 8290). That list gets at most half of the
+ * time.
  */
 
-/** Clients begin no more work after this much of an iteration. */
+/** The time budget of one iteration. No client work starts after it is used up. */
 const BUDGET_MS = 20
-/** A queue begins no more pieces after it has run for this long. */
+/** The time slice of one queue. The queue starts no more pieces after it has run for this long. */
 const SLICE_MS = 5
-/** No piece of work may take longer. Its own limits must see to that, because nothing interrupts it here. */
+/**
+ * The longest time that a piece of work may take. Each piece must limit itself, because the scheduler cannot
+ * interrupt it.
+ */
 export const PIECE_MS_MAX = 100
-/** A queue that has been quiet goes before the busy ones until it has used this much. */
+/** A queue that has been idle runs before the busy queues until it has used this much time. */
 const CREDIT_MS = 10
-/** After so many short runs, one long run is put down to the garbage collector or a busy machine. */
+/**
+ * After this many short runs, one long run is ignored as an outlier, caused by garbage collection or a busy
+ * machine.
+ */
 const SHORT_RUNS_TRUSTED = 8
 /** Bytes that the end of an iteration encodes, checksums and writes in a millisecond; a cautious estimate. */
 const BYTES_PER_MS = 256 * 1024
 
 export interface SchedulerPorts {
-  /** Reads a clock in milliseconds that only grow. */
+  /** Reads a monotonic clock, in milliseconds. */
   readonly nowMs: () => number
   /** Asks for one call of `runWaiting` and then `endIteration`, when this iteration ends. */
   readonly needsEnd: () => void
-  /** Is called before a queue runs. Its requests may have waited, so the replicas must be told the time. */
+  /** Called before a queue runs. Its requests may have waited, so the replicas' clocks must be updated. */
   readonly beforeWork: () => void
 }
 
 /** The work of one connection, or of one background task. */
 export interface WorkQueue {
-  /** Whether the caller must stop and let others work. Ask this between any two pieces. */
+  /** Whether the time slice is over, so that the caller must stop. Check it between any two pieces. */
   readonly isOver: boolean
-  /** Whether the client has gone. Its writes still take effect, but its reads need not be carried out. */
+  /** Whether the client has disconnected. Its writes are still applied, but its reads may be skipped. */
   isAbandoned: boolean
-  /** Runs the queue now if the budget allows it and nobody waits. Otherwise this is `wake`. */
+  /** Runs the queue now if budget is left and no other queue waits. Otherwise it acts like `wake`. */
   run(): void
   /** Lets the queue run later, never inside this call. */
   wake(): void
@@ -51,17 +59,20 @@ export interface WorkQueue {
 
 export class Scheduler {
   readonly #ports: SchedulerPorts
-  /** The queues that have work. The last one of a list is next. */
+  /** The queues that have work. In each of the two lists, the last queue runs next. */
   readonly #waiting: Queue[] = []
   readonly #sparse: Queue[] = []
-  /** The time that sparse queues may still use before the others have their turn. */
+  /** The time that sparse queues may still use before the other queues run. */
   #sparseMs = BUDGET_MS
   #current: Queue | null = null
-  /** The time that a queue would have used so far if it had always been busy. */
+  /**
+   * The virtual time of fair queueing: the time that a queue would have used so far if it had always been
+   * busy.
+   */
   #virtualMs = 0
-  /** Work that was counted by `spend`. */
+  /** The estimated time of deferred work, from `spend` and `spendBytes`. It is added to the clock. */
   #countedMs = 0
-  /** When the budget of this iteration ends; null: no client has worked in it yet. */
+  /** When this iteration's budget ends, or null if no queue has run in it yet. */
   #budgetEndMs: number | null = null
   #isBehind = false
 
@@ -69,7 +80,10 @@ export class Scheduler {
     this.#ports = ports
   }
 
-  /** @param work - handles the input of a connection until `isOver`. If some is left, it calls `wake`. */
+  /**
+   * Creates a queue. @param work - handles a connection's input until `isOver`, and calls `wake` if input is
+   * left.
+   */
   queue(work: () => void = () => {}): WorkQueue {
     return new Queue(this.#forQueues, work, this.#virtualMs)
   }
@@ -84,7 +98,10 @@ export class Scheduler {
     return this.#isBehind
   }
 
-  /** Counts bytes that the running queue leaves for the end of the iteration, such as entries or replies. */
+  /**
+   * Charges the running queue for bytes that the end of the iteration will process, such as entries or
+   * replies.
+   */
   spendBytes(bytes: number): void {
     if (this.#current !== null) this.#countedMs += bytes / BYTES_PER_MS
   }
@@ -119,7 +136,10 @@ export class Scheduler {
     return this.#ports.nowMs() + this.#countedMs
   }
 
-  /** A queue whose last piece was long gets an iteration of its own, so the answers to others leave first. */
+  /**
+   * Whether the queue's next run fits into the budget. A queue with long runs waits for the next iteration,
+   * so that replies to other clients are sent first.
+   */
   #hasTimeFor(queue: Queue, nowMs: number): boolean {
     return this.#budgetEndMs === null || nowMs + queue.lastRunMs < this.#budgetEndMs
   }
@@ -142,17 +162,18 @@ export class Scheduler {
     this.#charge(queue, isSparse)
   }
 
-  /** Books the last run of a queue, and lets it wait again if it has more work. */
+  /** Charges a queue for its last run, and enqueues it again if it has more work. */
   #charge(queue: Queue, isSparse: boolean): void {
     const { lastRunMs } = queue
     if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
     this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
-    // Those that came together with a long piece may be long, too. They must not keep later ones waiting.
+    // The sparse queues have used up their time. Demote the remaining ones, which may be slow too and would
+    // delay later arrivals.
     if (isSparse && this.#sparseMs <= 0)
       for (const other of this.#sparse.splice(0).reverse()) insert(this.#waiting, other)
     const shareMs = lastRunMs / (this.#waiting.length + 1)
     if (queue.hasWork) this.#enqueue(queue, this.#waiting)
-    // The virtual time does not pass a queue that waits, or quiet queues would lose their lead over it.
+    // The virtual time must not pass a waiting queue, or idle queues would lose their priority over it.
     const nextMs = this.#waiting.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
     if (nextMs > this.#virtualMs) this.#virtualMs = Math.min(nextMs, this.#virtualMs + shareMs)
   }
@@ -178,7 +199,7 @@ export class Scheduler {
       if (!this.#hasTimeFor(queue, nowMs)) return this.#enqueue(queue)
       this.#limitCredit(queue)
       this.#serve(queue, nowMs, queue.isShort)
-      this.#sparseMs = BUDGET_MS // nobody has had to wait for this run
+      this.#sparseMs = BUDGET_MS // no other queue was waiting for this run
     },
     spend: (ms) => {
       this.#countedMs += ms
@@ -186,7 +207,7 @@ export class Scheduler {
   }
 }
 
-/** Puts a queue behind all that have used no more time than it has. */
+/** Inserts a queue so that it runs after all queues that have used no more time. */
 function insert(list: Queue[], queue: Queue): void {
   let [low, high] = [0, list.length]
   while (low < high) {
@@ -266,7 +287,7 @@ class Queue implements WorkQueue {
   async pause(): Promise<void> {
     await new Promise<void>((resolve) =>
       this.add(() => {
-        // The task goes on after the scheduler has returned, so it pays for its slice in advance.
+        // The task continues after the scheduler has returned, so charge its time slice in advance.
         this.#owner.spend(SLICE_MS)
         resolve()
       }),
@@ -281,7 +302,7 @@ class Queue implements WorkQueue {
     this.#work()
   }
 
-  /** @returns whether time is left. */
+  /** Runs queued pieces until the time slice is over. @returns whether time is left. */
   #runPieces(): boolean {
     let isOver = false
     while (this.#next < this.#pieces.length && !isOver) {

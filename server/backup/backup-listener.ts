@@ -1,8 +1,8 @@
 /**
- * `GET /backup?chain=c0` streams everything that the chain holds at one seq, while the server goes on
- * serving. The committed state of a serving member holds every write that was acknowledged before the
- * request: an acknowledged entry is committed at every member above the tail. The member must have its lease,
- * or ask the whole chain first.
+ * `GET /backup?chain=c0` streams a chain's whole state at one seq, while the server keeps serving. The
+ * committed state of a serving member has every write that was acknowledged before the request, because the
+ * ack passes every member on its way to the head. The member must have its lease, or send a barrier through
+ * the chain first.
  */
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
@@ -17,11 +17,11 @@ import { keepWaiting, sizesOf } from '../status/slot-usage.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 import { type ChainHead, encodeItems, encodeJson, ITEMS_BYTES } from './format.ts'
 
-/** Backups at a time. During each, the store's file keeps the space that is freed. */
+/** Most concurrent backups. While a backup runs, the store's file cannot reuse freed space. */
 const BACKUPS_MAX = 2
-/** A client that reads nothing for so long is cut off. */
+/** A client that reads nothing for this long is disconnected. */
 const STALLED_MS = 30_000
-/** Time for a barrier to travel the chain. */
+/** Timeout for a barrier to travel down the chain. */
 const CATCH_UP_MS = 3000
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
@@ -63,10 +63,10 @@ export function backupRoute(options: {
 }
 
 /**
- * Makes sure that this member has every acknowledged write. Without a lease, as after the loss of the
- * coordinators, the chain may have gone on without it. A strong read travels the chain, and when it is
- * answered, all that it saw committed is committed here.
- * @returns null, or a sentence that says why this server cannot be sure.
+ * Makes sure that this member has every acknowledged write. Without a lease, for example while the
+ * coordinators are down, the member may have been removed from the chain. So it makes a strong read, which
+ * sends a barrier through the chain. When that read is answered, all earlier commits have arrived here.
+ * @returns null, or the reason why this server cannot be sure.
  */
 async function catchUp(server: DataServer, chain: ChainId): Promise<string | null> {
   if (server.status().leaseMs > 0 || server.hosted(chain) === null) return null
@@ -91,7 +91,7 @@ function tryBegin(...of: Parameters<typeof begin>): ReturnType<typeof begin> {
   }
 }
 
-/** @returns a snapshot, or a sentence that says why there is none. */
+/** Opens a snapshot of a chain. @returns the snapshot, or the reason why there is none. */
 function begin(
   server: DataServer,
   clusterId: string,
@@ -102,7 +102,7 @@ function begin(
   const { serving, leaving, receivingSnapshot, holdsForeign = false } = hosted.status
   if (!serving || leaving || receivingSnapshot)
     return `${server.id} does not serve ${name}; ask another member`
-  // The other chain may have the slots already, and may have acknowledged writes in them.
+  // The target chain may already own the slots, and may have acknowledged writes to them.
   if (hosted.isHandingOver) return `${name} is handing slots over; try again`
   const snapshot = hosted.store.openSnapshot()
   if (snapshot === null) return `the store of ${server.id} cannot be copied while it serves`
@@ -134,8 +134,8 @@ async function stream(
     const last = found.at(-1)
     if (last === undefined) break
     after = last.key
-    // A chain's records of its moves mean nothing in another cluster. Keys of other chains
-    // are copies for a move, or are left over from one.
+    // Skip the chain's records of slot moves, which mean nothing in another cluster. Also skip keys of other
+    // chains' slots, which a move has copied here or left behind.
     const page = found.filter(({ key }) => rangesHave(head.slots, slotOfStored(key) ?? -1))
     items += page.length
     const block = encodeItems(page)

@@ -44,7 +44,7 @@ export const savedZnodesSchema = v.array(
     data: v.string(),
     acl: v.array(v.object({ perms: v.number(), id: v.object({ scheme: v.string(), id: v.string() }) })),
     version: v.number(),
-    /** Number of children that it has ever had. */
+    /** Number of children that were ever created under this znode. */
     creates: v.number(),
   }),
 )
@@ -57,9 +57,9 @@ export const chainHeadSchema = v.object({
   server: v.string(),
   epoch: count,
   seq: count,
-  /** Number of keys that clients see. The parts of hashes are further items. */
+  /** Number of keys that clients see. The parts of collections are items, but are not counted here. */
   keys: count,
-  /** The slots that the chain had then. Absent: an older version has copied it. */
+  /** The slots that the chain owned at that time. Absent in backups of older releases. */
   slots: v.exactOptional(slotRanges),
 })
 
@@ -76,7 +76,7 @@ export const backupEndSchema = v.object({
 export interface Block {
   readonly type: BlockType
   readonly payload: Buffer
-  /** The whole block as it stands in the file. */
+  /** The whole block as it is in the file. */
   readonly bytes: Buffer
 }
 
@@ -88,7 +88,7 @@ export const ITEMS_BYTES = 64 * 1024
 /** Longest payload. A block ends with the item that brings it to `ITEMS_BYTES`. */
 const PAYLOAD_BYTES_MAX = 2 * ITEMS_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
 
-/** The file is no backup, or it is damaged. */
+/** The file is not a backup, or it is damaged. */
 export class BackupDamagedError extends Error {
   constructor(message: string) {
     super(message)

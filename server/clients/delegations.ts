@@ -1,4 +1,7 @@
-/** The server's part in client caches. Which keys are delegated to whom is known only to the replicas. */
+/**
+ * The server's part in client caches. A delegation lets a client answer reads of one key from its cache. Only
+ * the replicas know which keys are delegated to which clients.
+ */
 import type { Holder } from '../../chain/events.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { mayOver, ownerOf, type Principal } from '../../protocol/access.ts'
@@ -10,9 +13,9 @@ import { supports } from '../../protocol/replication.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { ServerContext } from '../context.ts'
 
-/** A return within this time is prompt, and has no consequences. */
+/** A client that returns a recalled delegation within this time gets no penalty. */
 const PROMPT_MS = 20
-/** After a late return, the user gets no delegation for this many times as long as it took. */
+/** After a late return, the user gets no delegation for this multiple of the delay. */
 const PAUSE_FACTOR = 10
 
 /** One delegation. The client chooses `call`, and may use the same number for many. */
@@ -22,7 +25,7 @@ interface Held extends Holder {
 }
 
 interface User {
-  /** When each delegation that is still awaited was asked for, the oldest first. */
+  /** The time of each recall that has not been answered yet, oldest first. */
   readonly recalls: Map<string, number>
   pausedUntilMs: number
 }
@@ -30,7 +33,7 @@ interface User {
 export class Delegations {
   readonly #server: ServerContext
   readonly #slowHolders: SlowHolders
-  /** When the last delegation from before the restart has surely ended. */
+  /** The time by which all delegations from before the restart have expired. */
   #inheritedUntilMs = 0
 
   constructor(server: ServerContext) {
@@ -50,8 +53,8 @@ export class Delegations {
   }
 
   /**
-   * Whether the answer to this read may be a delegation. A write waits for the clients that answer reads of
-   * its key by themselves. So whoever may only read could keep writers waiting, and gets no delegation.
+   * Whether the reply to this read may grant a delegation. A write waits until the delegations of its key are
+   * returned. So a user who may only read the key gets none, because that user could delay writers.
    */
   mayGive(client: string, principal: Principal, command: ReadCommand): boolean {
     if (!supports(this.#server.options.protocol, 'delegations')) return false
@@ -59,7 +62,10 @@ export class Delegations {
     return (principal.member || this.#slowHolders.admits(ownerOf(principal), client)) && this.#writeDown()
   }
 
-  /** Writes down that delegations exist, because the server has to wait for them after a restart. */
+  /**
+   * Records on disk that delegations exist, because after a restart the server must wait until they have
+   * expired.
+   */
   #writeDown(): boolean {
     try {
       this.#server.ports.memory?.learnDelegated()
@@ -70,7 +76,10 @@ export class Delegations {
     }
   }
 
-  /** Asks a client to return a delegation. If it has gone, the write waits until the delegation ends. */
+  /**
+   * Asks a client to return a delegation. If the client has disconnected, the write waits until the
+   * delegation expires.
+   */
   recall({ client, call }: Holder, chain: ChainId, key: Key): void {
     this.#slowHolders.recalled({ client, call, chain, key })
     this.#server.outgoing.toClient(client, { type: 'recall', call, chain, key })
@@ -88,15 +97,18 @@ export class Delegations {
 }
 
 /**
- * Keeps one user from holding up the writes of everybody. A write waits until the delegations of its keys
- * have been returned, and all later writes of the chain wait behind it. So a user who returns one late, or
+ * Keeps one user from delaying all writes. A write waits until the delegations of its keys have been
+ * returned, and all later writes of the chain wait behind it. So a user who returns a delegation late, or
  * never, gets no new ones for a while. The replica then answers that user's reads, as without a cache.
  */
 class SlowHolders {
   readonly #delegationMs: number
   readonly #nowMs: () => number
   readonly #users = new Map<string, User>()
-  /** The clients that may have delegations, in the order of their newest ones. They may have disconnected. */
+  /**
+   * The clients that may have delegations, ordered by the time of their last grant. They may have
+   * disconnected.
+   */
   readonly #clients = new Map<string, { readonly user: User; readonly untilMs: number }>()
 
   constructor(delegationMs: number, nowMs: () => number) {
@@ -118,7 +130,8 @@ class SlowHolders {
       if (untilMs > nowMs) break
       this.#clients.delete(name)
     }
-    // A delegation may be asked for at its very end, and its return still has to be recognised.
+    // Keep the client for twice the duration: a recall may come just before the delegation expires, and its
+    // return must still be recognised.
     this.#clients.set(client, { user, untilMs: nowMs + 2 * this.#delegationMs })
     return true
   }
@@ -128,13 +141,19 @@ class SlowHolders {
     if (recalls?.has(nameOf(held)) === false) recalls.set(nameOf(held), this.#nowMs())
   }
 
-  /** Whether the delegations of this client are another user's, who was connected under its name before. */
+  /**
+   * Whether this client name may still have delegations of another user, who was connected under that name
+   * before.
+   */
   isOfOtherUser(owner: string, client: string): boolean {
     const known = this.#clients.get(client)
     return known !== undefined && known.user !== this.#users.get(owner) && known.untilMs > this.#nowMs()
   }
 
-  /** Only a return that names exactly what was recalled counts, because no other one lets the write go on. */
+  /**
+   * Records a returned delegation. It must match the recall exactly, because only then can the waiting write
+   * proceed.
+   */
   returned(held: Held): void {
     const user = this.#clients.get(held.client)?.user
     if (user !== undefined) this.#end(user, nameOf(held), this.#nowMs())

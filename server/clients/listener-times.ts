@@ -1,7 +1,7 @@
 /**
- * Measures how long requests take at a listener, by operation and consistency. Reads are many and short, so
- * no clock is read for a single one. A request gets the time at which its batch arrived, and all answers of a
- * iteration get the time of its end.
+ * Measures the latency of requests at a listener, by operation and consistency. Reads are many and short, so
+ * the clock is not read for each request. A request starts when its batch arrived, and ends when the
+ * iteration of its reply ends.
  */
 
 import type { Consistency, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
@@ -10,11 +10,11 @@ import type { DataServerStatus } from '../../protocol/status.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 
 /**
- * Times are microseconds that start again after 18 minutes. So they fit into a small integer, which needs no
- * object of its own.
+ * Timestamps are microseconds that wrap around after 18 minutes. So they fit into a small integer, which the
+ * engine stores without an allocation.
  */
 const MICROS_MASK = 0x3fffffff
-/** Number of answers that are counted together. */
+/** Most replies that are buffered before they are added to the histograms. */
 const ANSWERS_MAX = 4096
 
 const READS = ['get', 'scan', 'call'] as const satisfies readonly ReadCommand['type'][]
@@ -75,13 +75,13 @@ export class ListenerTimes {
   #stamp = 0
   #nowMs = 0
 
-  /** Notes the time for all requests that begin from here on. */
+  /** Sets the start time of all requests that begin from now on. */
   arrived(nowMs: number): void {
     this.#nowMs = nowMs
     this.#stamp = (nowMs * 1000) & MICROS_MASK
   }
 
-  /** The time to note for a request that begins. */
+  /** The start time of a request that begins now. */
   get stamp(): number {
     return this.#stamp
   }
@@ -103,7 +103,7 @@ export class ListenerTimes {
     return this.#answered > 0
   }
 
-  /** Counts the answers of this iteration, which leave now. */
+  /** Adds the latencies of this iteration's replies to the histograms. */
   endIteration(nowMs: number): void {
     const now = (nowMs * 1000) & MICROS_MASK
     const answered = this.#answered
@@ -111,7 +111,7 @@ export class ListenerTimes {
       const from = i
       const kind = this.#kinds[i] ?? 0
       const stamp = this.#stamps[i] ?? 0
-      // Requests that came together were mostly answered together.
+      // Add consecutive requests with the same kind and start time in one call.
       do i++
       while (i < answered && this.#kinds[i] === kind && this.#stamps[i] === stamp)
       this.#times(kind).add(((now - stamp) & MICROS_MASK) / 1000, i - from)
@@ -132,13 +132,13 @@ export class ListenerTimes {
     return this.#failures
   }
 
-  /** The kinds that have occurred. */
+  /** The histogram of each kind of request that has occurred. */
   get byKind(): readonly RequestTimes[] {
     return this.#byKind.flatMap((times, kind) => (times === null ? [] : [{ ...nameOf(kind), times }]))
   }
 }
 
-/** The part of a server's status that these listeners report, each under its name. */
+/** Returns the latencies and failures of these listeners, for the server's status. */
 export function requestStatusOf(
   listeners: Readonly<Record<string, ListenerTimes>>,
 ): Pick<DataServerStatus, 'requests' | 'failures'> {

@@ -1,6 +1,6 @@
 /**
- * Requests of the other listeners of this process. They are handled like those of native clients, and
- * answered by a call.
+ * Requests from inside this process, such as those of the Redis listener. They are handled like requests of
+ * native clients, but are answered by a callback.
  */
 
 import { OPERATORS } from '../../protocol/access.ts'
@@ -29,21 +29,24 @@ interface Waiting {
   readonly done: Done
   readonly kind: RequestKind
   readonly stamp: number
-  /** The queue of the connection that has asked. */
+  /** The scheduler queue of the connection that made the request. */
   readonly queue: WorkQueue
 }
 
-/** Watches are not measured: they wait as long as nothing changes. */
+/**
+ * The kind of changefeed requests. Their latency is not measured, because they wait as long as nothing
+ * changes.
+ */
 const UNTIMED = -1
 const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
 
 export class LocalCalls {
   readonly #server: ServerContext
-  /** Takes the reads of asynchronous tasks, such as KEYS, which go on outside of their connection's queue. */
+  /** The queue for reads of asynchronous tasks, such as KEYS, which run outside their connection's queue. */
   readonly #tasks: WorkQueue
   readonly times = new ListenerTimes()
   readonly #waiting = new ShortLivedMap<RequestId, Waiting>()
-  /** Local requests count down from zero, those of native clients up. */
+  /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #last = 0
 
   constructor(server: ServerContext) {
@@ -69,10 +72,10 @@ export class LocalCalls {
   }
 
   /**
-   * Writes without an identity, so the caller must not repeat a write that got no answer. `done` is as for
-   * `read`.
+   * Makes a write without an identity, so the caller must not retry a write that got no answer. `done` is as
+   * for `read`.
    *
-   * @returns whether the write has its position in the log, so that no later one can overtake it.
+   * @returns whether the write already has its position in the log, so that no later write can overtake it.
    */
   write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): boolean {
     const hosted = this.#hostOf(chain, command, done)
@@ -111,10 +114,11 @@ export class LocalCalls {
     return null
   }
 
-  /** A caller who is sent elsewhere must find in the map where that is. */
+  /** Calls `done`. A `WRONG_CHAIN` failure is delayed until the map shows the new owner of the slots. */
   #end<Failed extends Result>(done: (result: Failed) => void, result: Failed): void {
     const isMoved = result.type === 'failure' && result.code === 'WRONG_CHAIN'
-    // A neighbour may have told a replica in this iteration, and the view would learn that only at its end.
+    // A replica may have received a configuration from a neighbour in this iteration. Update the view now,
+    // not at the iteration's end.
     if (isMoved)
       for (const { config } of this.#server.replicas.values())
         if (config !== null) this.#server.view.learnConfig(config)
@@ -130,7 +134,7 @@ export class LocalCalls {
     })
   }
 
-  /** Callers in this process never hang up. */
+  /** Always true, because a caller in this process cannot disconnect. */
   isWanted(): boolean {
     return true
   }

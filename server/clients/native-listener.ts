@@ -26,13 +26,11 @@ import type { Outgoing } from '../network/outgoing.ts'
 import { kindOfRead, kindOfWrite, ListenerTimes } from './listener-times.ts'
 import { PendingCalls, type WaitingUser } from './pending-calls.ts'
 
-/** One user may have a quarter of the requests waiting that a replica accepts, so that others have room. */
+/** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
-/** Requests of all clients that may wait, in the replicas and for the scheduler. */
+/** Most waiting requests of all clients, in the replicas and in the scheduler. */
 const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
-/**
- * Bytes of a request that count as one more. As many large requests fill a user's share as small ones.
- */
+/** Each this many bytes of a request count as one more request in its user's share. */
 const BYTES_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
 const TOO_MUCH_WAITS: Failure = {
   type: 'failure',
@@ -49,7 +47,8 @@ const TOO_MUCH_UNREAD: Failure = {
 function waitingUser(principal: Principal, message: ClientMessage): WaitingUser {
   const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
   if (message.type === 'write') return { principal, weight: 1 + bytes / BYTES_WEIGHT, refusal: MAY_HEAR }
-  // An answer may take long, above all to a watch, and meanwhile the user may have lost the grant.
+  // Check the rights again before the reply. A read, and especially a watch, may wait so long that the user
+  // loses the grant.
   return {
     principal,
     weight: 1 + Math.floor(bytes / BYTES_WEIGHT),
@@ -57,13 +56,13 @@ function waitingUser(principal: Principal, message: ClientMessage): WaitingUser 
   }
 }
 
-/** Tells a program the rights of its sender. They decide about keys that its call does not declare. */
+/** Adds the sender's grants to a program's call. They are checked for keys that the call does not declare. */
 const sentBy = <Command extends ReadCommand | WriteCommand>(
   { grants }: Principal,
   command: Command,
 ): Command => (command.type === 'call' ? { senderGrants: grants, ...command } : command)
 
-/** The outcome of a write is always told, even if the user has lost the grant meanwhile. */
+/** The result of a write is always returned, even if the user has lost the grant meanwhile. */
 const MAY_HEAR = () => null
 
 export class NativeListener {
@@ -84,12 +83,12 @@ export class NativeListener {
     return this.#pending.count
   }
 
-  /** @param principal - who has proved to be the sender. */
+  /** Handles one request. @param principal - the authenticated sender. */
   onMessage(client: string, message: ClientMessage, principal: Principal): void {
     const refusal = principal.member ? null : refusalOf(principal, message)
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
     if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
-    // This client asks for more than it reads. Its connection is breaking, and the rest of its batch with it.
+    // This client does not read its replies, and its connection is being closed. Drop the rest of its batch.
     if (this.#server.outgoing.refuses(client)) return
     const { call } = message
     const user = principal.member ? null : waitingUser(principal, message)
@@ -101,7 +100,7 @@ export class NativeListener {
         const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const { options } = message
-        // A client's scan always names the last move of slots, or it could miss keys.
+        // A client's scan must always name the last slot move, or it could miss keys.
         const command =
           message.command.type === 'scan'
             ? { lastMove: 0, ...message.command }
@@ -140,14 +139,15 @@ export class NativeListener {
     }
   }
 
-  /** Returns the same text to all who ask in one iteration, however often they do. */
+  /** Returns the status as JSON. It is computed at most once per iteration, however many clients ask. */
   #statusText(): string {
     this.#statusOfIteration ??= JSON.stringify(this.#server.status())
     return this.#statusOfIteration
   }
 
   /**
-   * Refuses a client that began with another cluster: its address is old, or this server got that address.
+   * Refuses the requests of a client of another cluster. The client has an outdated address, or this server
+   * has taken over that address.
    */
   refuseCluster(client: string, messages: readonly ClientMessage[], cluster: string): void {
     const message = `it belongs to cluster "${this.#server.view.map.clusterId}", and the client began with "${cluster}"`
@@ -162,7 +162,10 @@ export class NativeListener {
       this.#fail(client, call, { type: 'failure', code: 'FORBIDDEN', message })
   }
 
-  /** Returns the replica that is to take a command. Null: the client has been told why there is none. */
+  /**
+   * Returns the replica that must handle a command. If there is none, it sends the client a failure and
+   * returns null.
+   */
   #hostOf(
     client: string,
     {
@@ -187,7 +190,7 @@ export class NativeListener {
     })
   }
 
-  /** Whether anybody waits for this answer. */
+  /** Whether the client still waits for the reply to this request. */
   isWanted(request: RequestId): boolean {
     const pending = this.#pending.get(request)
     return pending !== null && !this.#server.outgoing.refuses(pending.client)
@@ -195,17 +198,17 @@ export class NativeListener {
 
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
     const pending = this.#pending.take(request)
-    if (pending === null) return // the client has gone
+    if (pending === null) return // the client has disconnected
     const { client, call } = pending
     if (result.type === 'failure') return this.#fail(client, call, result)
     const refusal = pending.user?.refusal() ?? null
     if (refusal !== null) return this.#forbid(client, call, refusal)
-    // Do not count the time of a watch, because it says nothing about this server.
+    // Do not measure the latency of a watch, because it depends on when the next change happens.
     if (result.type === 'changes')
       return this.#server.outgoing.toClient(client, { type: 'changes-reply', call, result })
     this.times.answered(pending.kind, pending.stamp)
     if (result.type === 'values' || result.type === 'page') {
-      // Many reads that waited for the tail may be answered at once.
+      // Check the output limit again, because many reads that waited for the tail may be answered at once.
       if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
       this.#server.outgoing.toClient(client, { type: 'read-reply', call, result })
     } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
@@ -213,11 +216,13 @@ export class NativeListener {
 
   /** Sends an error. The first redirect that a client gets in an iteration carries the map. */
   #fail(client: string, call: number, failure: Failure): void {
-    // The client would come back here, or ask a chain that does not have the slots yet.
+    // Delay the redirect until the slot move is fully known. Otherwise the client would come back here, or
+    // ask a chain that does not have the slots yet.
     if (failure.code === 'WRONG_CHAIN' && this.#server.view.isBetweenMaps)
       return this.#server.view.afterMove(() => this.#fail(client, call, failure))
     this.times.failed(failure.code)
-    // A watch can go on across a move of slots once its client knows of it.
+    // `POSITION_LOST` also carries the map, because a watch can continue across a slot move once its client
+    // knows the move.
     const needsMap = ERRORS[failure.code].retry === 'after-refresh' || failure.code === 'POSITION_LOST'
     const redirects = needsMap && !this.#redirected.has(client)
     if (redirects) this.#redirected.add(client)
@@ -230,7 +235,7 @@ export class NativeListener {
     this.#statusOfIteration = null
   }
 
-  /** Forgets a client whose connection is gone. Its requests may still take effect. */
+  /** Forgets a client that has disconnected. Its writes may still be applied. */
   onClientDown(client: string): void {
     this.#pending.forgetClient(client)
     this.mapHolders.forget(client)
@@ -238,21 +243,23 @@ export class NativeListener {
   }
 }
 
-/** Over NATS a client can vanish unnoticed. The one that has not asked for the longest time is forgotten. */
+/**
+ * Most clients that are remembered. Over NATS a client can vanish unnoticed, so the one with the oldest map
+ * request is forgotten.
+ */
 const CLIENTS_MAX = 10_000
-/** Maps that are sent in one tick, so that many clients do not hold the event loop. */
+/** Most maps that are sent in one tick, so that many clients do not block the event loop. */
 const MAPS_PER_TICK_MAX = 200
 
 /**
- * Remembers the clients that have asked this server for the map, and sends them the map again when a server
- * is new or has another address. So an idle client knows the successor of its last server, however soon that
- * one is stopped.
+ * Remembers the clients that have requested the map, and sends it again when a server is added or changes its
+ * address. So even an idle client learns of new servers before the last server that it knows is stopped.
  */
 export class MapHolders {
   readonly #view: ClusterView
   readonly #outgoing: Pick<Outgoing, 'toClient'>
   readonly #clients = new Set<string>()
-  /** Clients whose map lacks an address. */
+  /** Clients that have not been sent the newest addresses yet. */
   #outdated = new Set<string>()
 
   constructor(view: ClusterView, outgoing: Pick<Outgoing, 'toClient'>) {

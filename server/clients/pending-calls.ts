@@ -20,19 +20,19 @@ export interface WaitingUser {
   readonly principal: Principal
   /** How much of the user's share this request takes. */
   readonly weight: number
-  /** Returns why the user may no longer be told the answer; null: the user may. */
+  /** Returns why the user may no longer receive the reply, or null if the user may. */
   refusal(): string | null
 }
 
 const RING_SIZE = 4096
 
 /**
- * Requests that replicas work on. Nearly all end in the order in which they began, so most need only an index
- * in a ring. A map would cost a tenth of a read's time.
+ * The requests that wait for a replica's reply. Nearly all finish in the order in which they began, so a ring
+ * buffer holds most of them. A map would add a tenth to the time of a read.
  */
 export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
-  /** Requests whose index in the ring was still taken. */
+  /** Requests whose position in the ring buffer was still occupied. */
   readonly #others = new ShortLivedMap<RequestId, PendingCall>()
   readonly #users = new ShortLivedMap<Principal, number>()
   #requests = 0
@@ -42,7 +42,7 @@ export class PendingCalls {
     return this.#count
   }
 
-  /** Returns how much a user has waiting in all connections. */
+  /** Returns the total weight of a user's waiting requests, over all connections. */
   weightOf(principal: Principal): number {
     return this.#users.get(principal) ?? 0
   }
@@ -63,7 +63,7 @@ export class PendingCalls {
     return request
   }
 
-  /** Returns null if the client has gone. */
+  /** Returns a pending request, or null if its client has disconnected. */
   get(request: RequestId): PendingCall | null {
     const pending = this.#ring[request % RING_SIZE] ?? null
     return pending?.request === request ? pending : (this.#others.get(request) ?? null)

@@ -11,23 +11,23 @@ import type { DataServerPorts, StoredRecord } from '../ports.ts'
 import { DeferredStore } from '../storage/deferred-store.ts'
 import type { HostEvent, ReplicaHost } from './replica-host.ts'
 
-/** Bytes of one chain's changes that may wait for the disk of its store. */
+/** Most bytes of one chain's changes that may wait in memory to be written to its store. */
 const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
 /** Longest client-supplied chain name that we repeat in an error. */
 const NAME_SHOWN = 64
 
 /**
- * The replicas of a data server, by chain. It opens and removes them, and they learn the time and the
- * server's lease only from here.
+ * The replicas of a data server, by chain. This class opens and removes them, and is their only source of the
+ * time and of the server's lease.
  */
 export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #server: ServerContext
   readonly #clock: DataServerPorts['clock']
   #incarnation: Incarnation
   #lease = asMillis(0)
-  /** Whether this incarnation has had a lease, and its session is not known to be gone. */
+  /** Whether this incarnation has had a lease, and its session is not known to have expired. */
   #isAdmitted = false
-  /** The rest of the lease at its last renewal. It is below 0 if the lease had run out. */
+  /** The time that was left on the lease at its last renewal. It is negative if the lease had expired. */
   #leaseMarginMs = 0
   #leaseExpiries = 0
   /** False from the loss of the session until the next incarnation begins. */
@@ -58,10 +58,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   }
 
   /**
-   * Takes a configuration from the coordinators, and opens the replica if this server has a part in the
-   * chain. If the store cannot be opened, the storage has failed.
+   * Passes a configuration from the coordinators to its replica. Opens the replica first if this server is a
+   * member or the joiner. A store that cannot be opened counts as a storage failure.
    *
-   * @param reason - why the manager wrote it, for the log.
+   * @param reason - why the manager wrote the configuration, for the log.
    */
   adopt(config: ChainConfig, reason: string | null): void {
     const { id, view } = this.#server
@@ -77,12 +77,13 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   }
 
   /**
-   * Writes down a configuration that a replica obeys. This must happen before any message leaves that was
-   * made under it: whoever asks all members of a chain then misses no configuration that counted.
+   * Stores on disk a configuration that a replica has adopted. This must happen before the replica sends any
+   * message in that epoch. A recovery that asks all members of a chain then finds every configuration that
+   * was ever used.
    */
   remember(config: ChainConfig): void {
     const server = this.#server
-    server.view.learnConfig(config) // a peer may have brought it while the coordinators are away
+    server.view.learnConfig(config) // a peer may have sent it while the coordinators are down
     try {
       if (server.storageError === null) server.ports.memory?.learn(config)
     } catch (error) {
@@ -107,7 +108,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     return disk !== undefined && disk.freeBytes < disk.reserveBytes
   }
 
-  /** Lets the manager choose another server. The chains that this one serves go on. */
+  /**
+   * Reports a failure to the manager, so that it chooses another server. This server's other chains are not
+   * affected.
+   */
   #refuseForRoom({ chain, epoch }: ChainConfig): void {
     const { id, ports, options } = this.#server
     ports.logger.error({ chain, ...ports.disk?.() }, `no room on the disk: ${chain} is refused. Make room`)
@@ -128,7 +132,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     }
   }
 
-  /** Makes a replica, and tells it what the others know of lease and session. */
+  /** Creates a replica, and tells it the current state of the lease and the session. */
   #open(chain: ChainId): ReplicaHost {
     const server = this.#server
     const { protocol, limits = {}, programRunner = noPrograms } = server.options
@@ -154,8 +158,9 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   // Time and events.
 
   /**
-   * Tells every replica what time it is. A batch is handled only after this: a lease that is valid at that
-   * moment covers all reads of the batch, however long the process is paused before it answers them.
+   * Updates the clock of every replica. This happens after a batch has arrived and before it is handled. So a
+   * lease that is valid at this moment covers all reads of the batch, however long the process is paused
+   * before it answers them.
    */
   tellTime(): Millis {
     const nowMs = asMillis(this.#clock.nowMs())
@@ -164,7 +169,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     return nowMs
   }
 
-  /** Returns the replica of a chain after telling it the time, for something that came in no batch. */
+  /**
+   * Updates the clock of a chain's replica and returns the replica. It is for events that are not part of a
+   * batch.
+   */
   atPresentTime(chain: ChainId): ReplicaHost | undefined {
     const hosted = this.get(chain)
     hosted?.setClock(asMillis(this.#clock.nowMs()), asMillis(this.#clock.wallMs))
@@ -187,8 +195,9 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   }
 
   /**
-   * A store whose disk does not keep up would fill the memory. Until it has caught up, this replica confirms
-   * no more entries. So nothing more commits, and the head soon answers OVERLOADED.
+   * Whether a chain's store keeps up with its writes. If not, the replica is not told that further entries
+   * are durable. So nothing more commits, and the head soon answers OVERLOADED. This backpressure keeps a
+   * slow disk from filling the memory.
    */
   readonly #keepsUp = (chain: ChainId): boolean =>
     (this.get(chain)?.store.overlayBytes ?? 0) < OVERLAY_BYTES_MAX
@@ -270,9 +279,7 @@ export const noReplicaOf = (chain: ChainId): Failure => ({
   message: `no replica of ${chain.slice(0, NAME_SHOWN)} is here`,
 })
 
-/**
- * Tells the operator of an entry that this replica has been sent, or has found in its log, and cannot read.
- */
+/** Logs an error if the replica has received, or found in its log, an entry that it cannot decode. */
 export function noteUnreadable({ chain, status: { unreadable } }: ReplicaHost, logger: Logger): void {
   if (!unreadable) return
   logger.error(

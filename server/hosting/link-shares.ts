@@ -1,7 +1,7 @@
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 
 interface Link {
-  /** Entries and pages that this chain has sent and the other end has not confirmed. */
+  /** For each chain, the bytes of entries and snapshot pages that were sent and not yet confirmed. */
   readonly onWay: Map<ChainId, number>
   bytes: number
   /** Chains that have more to send, the one that has waited longest first. */
@@ -11,21 +11,24 @@ interface Link {
 }
 
 /**
- * Lets all chains that two servers share use one link fairly. The link breaks when its queue is full, so the
- * chains share a bound on what is on the way. Below `bytesMax`, one more message may follow, and chains that
- * have something to send take turns, one message each.
+ * Shares the link between two servers fairly among their common chains. A link breaks when its queue is full,
+ * so the chains have one common limit on the bytes in flight. While the total is below `bytesMax`, one more
+ * message may be sent. Waiting chains are served round robin, one message each.
  */
 export class LinkShares {
   readonly #bytesMax: number
   readonly #links = new Map<ServerId, Link>()
-  /** The server to which each chain has sent what is on the way. */
+  /** The server to which each chain currently sends. */
   readonly #targets = new Map<ChainId, ServerId>()
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }
 
-  /** Notes how much of this chain is on the way to this server. Nothing is on the way to any other one. */
+  /**
+   * Records how many bytes a chain has in flight to server `to`. Its bytes to any other server no longer
+   * count.
+   */
   note(chain: ChainId, to: ServerId | null, bytes: number): void {
     const before = this.#targets.get(chain)
     if (before !== undefined && before !== to) this.#forget(before, chain)
@@ -54,8 +57,8 @@ export class LinkShares {
   }
 
   /**
-   * Whether a chain may send one more message with entries, or one more page. If not, `next` names the chain
-   * once it may.
+   * Whether a chain may send one more `append` with entries, or one more snapshot page. If not, the chain
+   * waits until `next` returns it.
    */
   maySend(chain: ChainId, to: ServerId): boolean {
     const link = this.#link(to)
@@ -66,7 +69,7 @@ export class LinkShares {
     return false
   }
 
-  /** Returns a chain that has waited and may send now; null if there is none, or no room. */
+  /** Returns a waiting chain that may send now, or null if there is none. */
   next(): ChainId | null {
     for (const link of this.#links.values()) {
       link.entitled = null

@@ -3,7 +3,7 @@
  * membership. The protocol decides what is stored, sent and answered. The server assumes no leader, no lease
  * and no order of writes: it knows only this file, and the traits in protocol/replication.ts.
  *
- * A group of replicas is called a chain here, whichever protocol keeps it.
+ * A group of replicas is called a chain here, whichever protocol replicates it.
  */
 import type { Holder, LogRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
@@ -33,7 +33,7 @@ export interface ReplicationProtocol extends ProtocolTraits {
   readonly makeHost: MakeHost
 }
 
-/** Makes the host of one replica. It is called once for each chain that the server has a part in. */
+/** Creates the host of one replica. It is called once for each chain that has a replica on this server. */
 export type MakeHost = (options: HostOptions) => ReplicaHost
 
 export interface HostOptions {
@@ -47,63 +47,71 @@ export interface HostOptions {
 }
 
 /**
- * Runs one replica in a data server. `BaseHost` in replication/ does the part that all protocols share.
+ * Runs one replica in a data server. `BaseHost` in replication/ implements the part that all protocols share.
  *
  * The server promises:
- * 1. If the disk held something of this chain at the start, `restore` gets its records before any event but
+ * 1. If the disk has data of this chain at the start, `restore` gets its records before any event but
  *    `lease`.
- * 2. `setClock` is called after an event has arrived, and before it is handled. So a lease that is valid by
+ * 2. `setClock` is called after an event has arrived, and before it is handled. So a lease that is valid at
  *    that time covers the event, however long the process is paused afterwards.
  * 3. The messages of one peer arrive in order and at most once. A link that breaks may lose any of them.
- * 4. A request is of a declared operation, and its keys belong to this chain as far as the server knows. It
- *    may come to any member, because clients have old maps.
+ * 4. A request uses an operation that the protocol declares, and its keys belong to this chain as far as the
+ *    server knows. It may arrive at any member, because clients may have old maps.
  * 5. A host that has called `iteration.touch` gets one `flush` at the end of the iteration. Then its messages
- *    leave, and only then are its records synced.
+ *    are sent, and only then are its records synced.
  *
  * The host promises:
- * 1. It answers each request exactly once, unless nobody waits for the answer any more. A member that does
- *    not take this kind of request answers with a failure that makes the client fetch the map.
+ * 1. It answers each request exactly once, unless the client no longer waits. A member that does not accept
+ *    this kind of request answers with a failure that makes the client fetch the map.
  * 2. No answer and no message relies on a record before a `durable` event has covered that record.
  * 3. It acknowledges nothing after `storage-failed`.
- * 4. It never blocks. Long work is cut into pieces for the scheduler.
- * 5. It throws only for a bug. The process ends then.
+ * 4. It never blocks. Long work is split into pieces for the scheduler.
+ * 5. It throws only for a bug, which ends the process.
  */
 export interface ReplicaHost {
   readonly chain: ChainId
   /** The committed keys of this replica. Backups and the operator's tools read it. */
   readonly store: DeferredStore
   /**
-   * The members as clients are to see them; null until they are known. The epoch must grow with each change.
-   * The server writes it to the disk before any message of the iteration leaves.
+   * The configuration that clients get, or null until it is known. The epoch must grow with each change. The
+   * server writes it to the disk before it sends any message of the iteration.
    */
   readonly config: ChainConfig | null
-  /** What the manager may count on if all members are lost; null: nothing (`ServerRegistration.holds`). */
+  /**
+   * The data with which this replica could restart a chain that has lost all members, or null
+   * (`ServerRegistration.holds`).
+   */
   readonly held: ServerRegistration['holds'][ChainId] | null
   readonly status: ReplicaStatus
   /** The number of keys that clients see; null: it is not known at present. */
   readonly keyCount: number | null
-  /** Whether a read has come lately. While none has, the server may block for a quick disk. */
+  /**
+   * Whether a read has arrived recently. While none has, the server may block its thread to sync a fast disk.
+   */
   readonly hasReaders: boolean
 
   restore(records: readonly LogRecord[]): void
-  /** Tells the time, which causes nothing by itself. */
+  /** Sets the replica's clocks. This has no other effect. */
   setClock(nowMs: Millis, wallMs: Millis): void
   step(event: HostEvent): void
-  /** Takes a message from a server of this cluster, which need not be a member of this chain. */
+  /** Handles a message from a server of this cluster, which need not be a member of this chain. */
   receive(from: ServerId, message: ReplicaMessage): void
-  /** Sends in one batch what the events of this iteration have caused. */
+  /** Sends the messages that this iteration's events have caused, in one batch. */
   flush(): void
-  /** The store would survive a power cut up to here, so the host may release the records that it covers. */
+  /**
+   * Called when the store is durable up to `applied`. The host may then release the log records up to there.
+   */
   onStoreFlushed(applied: Position, memberEpoch: Epoch): void
 
-  // The rest is optional. It lets the server save work, or show more.
+  // The remaining members are optional. They let the server save work, or report more.
 
   /**
-   * A count that grows during a `write` event if no later write can overtake that one. A pipeline then goes
-   * on without waiting for the answer. Absent: writes are not ordered before they are answered.
+   * A counter that grows during a `write` event if no later write can overtake that write. A pipelining
+   * client can then continue without waiting for the reply. Absent if writes are not ordered before they are
+   * answered.
    */
   readonly writesOrdered?: number
-  /** Whether nothing has changed since the last tick, so that the next one may come late. */
+  /** Whether nothing has changed since the last tick, so that the next tick may be delayed. */
   readonly isIdle?: boolean
   /** How many keys clients may read from their caches on behalf of this replica. */
   readonly delegationCount?: number
@@ -111,38 +119,43 @@ export interface ReplicaHost {
   readonly configurationCount?: number
   /** Whether the store may be out of date for slots that another chain is taking over. */
   readonly isHandingOver?: boolean
-  /** Returns the size of the value that a write would find now; -1: the key is absent; null: unknown. */
+  /**
+   * Returns the size of the value that a write would find now, -1 if the key is absent, or null if that is
+   * unknown.
+   */
   newestSize?(key: Key): number | null
 }
 
-/** What a server tells a replica. A protocol ignores the events that mean nothing to it. */
+/** The events that a server sends to a replica. A protocol ignores the events that it does not need. */
 export type HostEvent =
   | {
       readonly type: 'read'
       readonly request: RequestId
       readonly command: ReadCommand
       readonly options: ReadOptions
-      /** The client that asks for a delegation of the key. Only with the operation `delegations`. */
+      /**
+       * The client that requests a delegation of the key. Set only if the protocol supports `delegations`.
+       */
       readonly holder?: Holder
     }
   | {
       readonly type: 'write'
       readonly request: RequestId
-      /** The user who asks, as `ownerOf` names it. */
+      /** The user who sent the write, as `ownerOf` returns it. */
       readonly owner: string
-      /** A write that is repeated with the same identity must take effect once. */
+      /** A write that is retried with the same identity must be applied only once. */
       readonly identity: RequestIdentity | null
       readonly command: WriteCommand
     }
-  /** A client watches for changes. Only with the operation `changes`. */
+  /** A client requests a page of the changefeed. Sent only if the protocol supports `changes`. */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /** A client has returned a delegation. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
-  /** It comes about every `tickMs`. */
+  /** The timer event, about every `tickMs`. */
   | { readonly type: 'tick' }
   /**
-   * This replica's records up to the one that names this position would survive a power cut. The position is
-   * the replica's own: it need not mean anything at other replicas.
+   * This replica's log records up to `position` are durable. The position is local: it need not mean anything
+   * at other replicas.
    */
   | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
   /** The manager has written this configuration. It may be older than one that the replica knows. */

@@ -1,8 +1,8 @@
 /**
- * What a data server remembers of its cluster on its own disk: the options of the cluster, the newest
- * configuration of each chain that it was a part of, and whether it has delegated reads to clients.
- * `catenary coordinator recover` restores coordinators that have lost the tree from it, and a server starts
- * with it while no coordinator answers.
+ * Stores on a data server's own disk what it knows about its cluster: the cluster's options, the newest
+ * configuration of each of its chains, and whether it has ever granted delegations. `catenary coordinator
+ * recover` uses this to restore coordinators that have lost their data. A server also starts from it when no
+ * coordinator answers.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,16 +21,14 @@ export class ClusterMemory {
   readonly #directory: string
   readonly #chains = new Map<ChainId, ChainConfig>()
   #options: ClusterOptions | null = null
-  /** Hears of every change of the options. */
+  /** Called after every change of the options. */
   onOptions: (options: ClusterOptions) => void = () => {}
-  /**
-   * Whether clients of this server may have answered reads by themselves, now or in an earlier incarnation.
-   */
+  /** Whether this server has ever granted a delegation, in this or an earlier incarnation. */
   delegated: boolean
 
   /**
    * @param directory - the data directory. A file that cannot be read counts as missing, because the
-   * coordinators or the other members know the same.
+   * coordinators or the other members have the same information.
    */
   constructor(directory: string) {
     this.#directory = directory
@@ -57,7 +55,7 @@ export class ClusterMemory {
     return [...this.#chains.values()]
   }
 
-  /** Keeps the options. They are durable on return. */
+  /** Stores the options. They are durable on return. */
   learnOptions(options: ClusterOptions): void {
     const json = JSON.stringify(options)
     if (json === JSON.stringify(this.#options)) return
@@ -74,8 +72,8 @@ export class ClusterMemory {
   }
 
   /**
-   * Keeps the newest configuration of each chain. It is durable on return, so that it is on the disk before
-   * anybody hears that this server obeys it.
+   * Stores a configuration if it is the newest of its chain. It is durable on return, so it is on the disk
+   * before this server sends any message in that epoch.
    */
   learn(config: ChainConfig): void {
     const { chain, epoch } = config

@@ -7,16 +7,20 @@ import type { Lease } from './lease.ts'
 import type { Reports } from './reports.ts'
 
 /**
- * An incarnation begins when a session is proven to reach our own cluster, and ends with that session. After
- * a change of the session timeout, another record goes on with the same incarnation (`session-change.ts`).
+ * The state of one incarnation. An incarnation begins when a session is known to reach our own cluster, and
+ * ends with that session. When the session timeout changes, a new state object continues the same incarnation
+ * on a new session (`session-change.ts`).
  */
 export interface IncarnationState {
   readonly client: CoordinatorClient
   readonly number: Incarnation
   readonly askedMs: number
-  /** The earlier session of this incarnation, until the registration is known to have left it. */
+  /**
+   * The earlier session of this incarnation, until the registration is known to have moved to the new
+   * session.
+   */
   previous: CoordinatorClient | null
-  /** How far the change to a later session has come; null: none is under way. */
+  /** The phase of the change to a new session, or null if no change is in progress. */
   change: 'opening' | 'without lease' | null
   /** Version of `/catenary/cluster` when it was last seen to name our cluster. */
   clusterVersion: number
@@ -24,7 +28,7 @@ export interface IncarnationState {
   renewals: Timer | null
   readonly lease: Lease
   complained: boolean
-  /** Why the coordinators refused the last write, which was already logged. */
+  /** The error code of the last refused write. It is kept so that each refusal is logged only once. */
   refusal: string | null
   readonly watched: Set<string>
   readonly reports: Reports
@@ -33,7 +37,10 @@ export interface IncarnationState {
 export const codeOf = (error: unknown): string | null =>
   error instanceof CoordinatorError ? error.code : null
 
-/** Whether the connection or the session is gone. The next one repeats the request. */
+/**
+ * Whether an error means that the connection or the session is lost. The request is then repeated on the next
+ * one.
+ */
 export const isGone = (error: unknown): boolean => {
   const code = codeOf(error)
   return (

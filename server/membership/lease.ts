@@ -5,19 +5,23 @@
 import { DRIFT_BOUND } from '../../protocol/timers.ts'
 
 /**
- * Apache ZooKeeper counts epochs in the upper half of a zxid. Our zxids number log entries, which are fewer.
+ * A zxid this large comes from Apache ZooKeeper, which keeps its epoch in the upper 32 bits. Our zxids are
+ * log indexes, which are smaller.
  */
 const APACHE_ZXID_MIN = 2 ** 32
 
 export class Lease {
   readonly #touchLagMs: number
-  /** Times at which the renewals that count were sent. The leader has surely heard the first one. */
+  /**
+   * The send times of recent renewals, oldest first. The leader has certainly counted the first one as a
+   * touch.
+   */
   readonly #touches: number[]
 
   /**
-   * @param options.openedAtMs - a time before the session was asked for. The leader opens the session, so no
-   * member in between can fail to pass on this first touch.
-   * @param options.touchLagMs - how late the leader may hear of a touch, if the member in between is alive.
+   * @param options.openedAtMs - a time before the session was requested. It is a safe first touch, because
+   * the leader itself opens the session.
+   * @param options.touchLagMs - how long a live follower may take to report a touch to the leader.
    */
   constructor({ openedAtMs, touchLagMs }: { readonly openedAtMs: number; readonly touchLagMs: number }) {
     this.#touchLagMs = touchLagMs
@@ -25,15 +29,17 @@ export class Lease {
   }
 
   /**
-   * Takes a committed renewal into account. A session ends one timeout after its leader last heard a touch.
+   * Extends the lease after a committed renewal. A *touch* is a sign of life of a session, and a session
+   * expires one timeout after the leader has counted its last touch.
    *
-   * Our leader carries out the renewal, and so hears it. Apache ZooKeeper's leader does not count a write
-   * that a follower passes on: followers tell it of touches only when they answer its pings, every half tick.
-   * So it may never hear of a committed renewal, if the follower dies or is cut off together with us before
-   * the next ping. It has surely heard the newest renewal that was a tick old when this one was sent. (If we
-   * have moved to another member since, that member asked the leader about the session, which is a touch.)
+   * Our own leader counts every renewal as a touch. Apache ZooKeeper's leader does not count a write that a
+   * follower forwards: followers report touches only in their replies to its pings, every half tick. So the
+   * leader may never count a committed renewal, if the follower dies or is partitioned together with us
+   * before the next ping. But it has certainly counted the newest renewal that was one tick old when this one
+   * was sent. (If we have switched to another member since, that member asked the leader about the session,
+   * which is a touch.)
    *
-   * @returns the end of the lease; null if the ensemble is Apache ZooKeeper and its tick is unknown.
+   * @returns the end of the lease, or null if the ensemble is Apache ZooKeeper and its tick is unknown.
    */
   renewed(renewal: {
     readonly sentAtMs: number

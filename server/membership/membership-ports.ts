@@ -10,26 +10,29 @@ export interface MembershipServer {
   readonly id: ServerId
   /** The clock that leases are measured with. */
   readonly clock: { nowMs(): number }
-  /** The data that the server could bring into each chain. */
+  /** The chains for which the server has data on its disk. */
   readonly holds: ServerRegistration['holds']
-  /** Newest known epoch of each chain. Absent: it has heard of no configuration. */
+  /** The newest epoch of each chain that the server has seen, if any. */
   readonly seen?: ServerRegistration['seen']
   /** Set when its disk has failed and it no longer serves. */
   readonly storageError: Error | null
-  /** Whether its disk has no room for another chain. Absent: it has room. */
+  /** Whether the disk has no room for another chain. Default: false. */
   readonly isFull?: boolean
-  /** Whether clients may still answer reads on its behalf. Absent: they may not. */
+  /** Whether clients may still hold delegations from this server. Default: false. */
   readonly isDelegating?: boolean
   /** Lets the server trust its configurations until this time on its `clock`. */
   renewLease(untilMs: number): void
   /**
-   * Ends the lease. The server stays a member of its chains, which epochs protect (ARCHITECTURE §6). It is
-   * no longer ready, unless it stays admitted.
+   * Ends the lease. The server stays a member of its chains, which is safe because of epochs (ARCHITECTURE
+   * §6). It reports itself as not ready, unless `how` is 'stays admitted'.
    */
   dropLease(how?: 'stays admitted'): void
-  /** Tells which other cluster the coordinators serve; null: they serve the server's own. */
+  /**
+   * Reports that the coordinators serve another cluster, or with null that they serve the server's own
+   * cluster.
+   */
   meetCluster(other: string | null): void
-  /** Must stop the service before it returns. */
+  /** Handles the loss of the coordinator session. The server must stop serving before this returns. */
   loseSession(): void
   beginIncarnation(incarnation: Incarnation): void
   learnServer(registration: ServerRegistration): void
@@ -42,21 +45,27 @@ export interface MembershipOptions {
   readonly server: MembershipServer
   /** The cluster whose data this server holds. It joins no other one. */
   readonly clusterId: string
-  /** Keeps the cluster's options. Default: nothing is kept. */
+  /** Stores the cluster's options. Default: they are not stored. */
   readonly memory?: Pick<ClusterMemory, 'options' | 'learnOptions'>
   readonly coordinators: readonly string[]
-  /** Null: as the options of the cluster say, also when they change. */
+  /**
+   * The timeout of the coordinator session. If null, the server follows the cluster's options, also when they
+   * change.
+   */
   readonly sessionTimeoutMs: number | null
-  /** How late the leader may hear of a touch: the tick of Apache ZooKeeper. Ours hears it at once. */
+  /**
+   * How late the coordinators' leader may learn of a renewal: one tick with Apache ZooKeeper, 0 with our
+   * coordinators.
+   */
   readonly touchLagMs: number
-  /** It is read at each renewal. */
+  /** The server's own fields of its registration. They are read again at each renewal. */
   readonly registration: Omit<
     ServerRegistration,
     'clusterId' | 'incarnation' | 'holds' | 'seen' | 'sessionTimeoutMs' | 'followedTimeoutMs' | 'draining'
   >
   /** Returns a number greater than every earlier one. It is durable on return. */
   readonly nextIncarnation: () => Incarnation
-  /** Gives each incarnation's session to others that watch the tree. */
+  /** Called with each new session, so that other components can set their watches. */
   readonly onSession?: (client: CoordinatorClient) => void
   readonly ports: ControlPorts
 }

@@ -1,6 +1,6 @@
 /**
- * A data server's part in the control plane: its session, lease, registration and reports, and what it learns
- * about configurations and other servers (ARCHITECTURE §4, §5). Nothing on the data path waits for any of it.
+ * A data server's connection to the control plane. It keeps the session, lease, registration and reports, and
+ * watches the configurations and the other servers (ARCHITECTURE §4, §5). No read or write waits for it.
  */
 
 import type { Znode } from '../../client/coordinator/api.ts'
@@ -52,7 +52,10 @@ export class Membership {
     this.#inBackground(this.#findTree(() => incarnation))
   }
 
-  /** Looks for the tree of our own cluster. Meanwhile the server goes on serving its chains. */
+  /**
+   * Connects to the coordinators of our own cluster, and then begins an incarnation. Meanwhile the server
+   * keeps serving its chains.
+   */
   async #findTree(admit: () => Incarnation): Promise<void> {
     const found = await this.#ownTree.find()
     if (found === null) return
@@ -64,15 +67,17 @@ export class Membership {
   }
 
   /**
-   * Waits until no client answers reads on behalf of the incarnation that is over. Once the manager hears of
-   * the next incarnation, or sees the session closed, it drops the old one at once, and writes go on without
-   * it.
+   * Waits until all delegations of the old incarnation have ended. This must come first: when the manager
+   * sees the next incarnation or a closed session, it removes the old incarnation at once, and writes no
+   * longer wait for its delegations.
    */
   async #delegationsEnd(): Promise<void> {
     while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
   }
 
-  /** @param old - the same incarnation on the session that this one replaces. */
+  /**
+   * @param old - the state of the same incarnation on the previous session, if the session is being changed.
+   */
   #beginIncarnation(found: FoundTree, number: Incarnation, old?: IncarnationState): IncarnationState {
     const { client, openedAtMs, askedMs, clusterVersion } = found
     const incarnation: IncarnationState = {
@@ -114,7 +119,8 @@ export class Membership {
     if (incarnation.previous !== null) return
     this.#watch(incarnation)
     this.#inBackground(incarnation.registered ? this.#renew(incarnation) : this.#register(incarnation))
-    // Coordinators that were restored from an old copy may know the session, and lack what it wrote.
+    // Send all reports again. Coordinators that were restored from an old backup may know the session but
+    // lack its writes.
     incarnation.reports.repeatAll()
     incarnation.renewals ??= this.#ports.timers.every(this.#renewEveryMs(incarnation), () =>
       this.#inBackground(this.#renew(incarnation)),
@@ -122,8 +128,8 @@ export class Membership {
   }
 
   /**
-   * Moves to a new session if the wanted timeout has changed. It compares that with the timeout that the
-   * session has asked for, because the coordinators may have granted another one.
+   * Moves to a new session if the wanted timeout has changed. The comparison is with the requested timeout,
+   * because the coordinators may have granted a different one.
    */
   #followTimeout(incarnation: IncarnationState): void {
     if (
@@ -141,7 +147,7 @@ export class Membership {
       continueOn: (found, old) => this.#beginIncarnation(found, old.number, old),
       onMoved: (next) => {
         this.#logger.info({ timeoutMs: next.client.session.timeoutMs }, 'has a new session timeout')
-        // This write comes first, so that the watches show nothing older than those of the old session did.
+        // Write before setting the watches, so that they return nothing older than the old session has seen.
         this.#inBackground(this.#renew(next))
         this.#onConnected(next)
       },
@@ -157,21 +163,25 @@ export class Membership {
     this.#inBackground(this.#delegationsEnd().then(() => incarnation.client.close()))
   }
 
-  /** Runs work that nobody waits for. It handles the errors that it expects; any other one is a bug. */
+  /** Runs a task that is not awaited. The task handles its expected errors, so a rejection is a bug. */
   #inBackground(work: Promise<void>): void {
     work.catch(this.#ports.onBug)
   }
 
-  /** Uses the timeout that was granted, which may be shorter than the one that was asked for. */
+  /**
+   * Returns the interval of lease renewals. It depends on the granted timeout, which may be shorter than the
+   * requested one.
+   */
   #renewEveryMs({ client }: IncarnationState): number {
-    // Renew more often if a renewal counts only after a later one has been heard.
+    // Renew twice as often with Apache ZooKeeper, where a renewal counts only after a later one has
+    // committed.
     return Math.max(50, Math.floor(client.session.timeoutMs / (this.#options.touchLagMs > 0 ? 6 : 3)))
   }
 
   /**
-   * Lets strong reads go through the chain, because another head may already serve. The server leaves its
-   * chains only when it has found its own cluster again: coordinators of another cluster do not know our
-   * session either, and also say that it has expired.
+   * Handles an expired session. The lease ends, so strong reads use barriers, because the chain may already
+   * have a new configuration. The server leaves its chains only after it has found its own cluster again. The
+   * reason is that coordinators of another cluster also report our session as expired.
    */
   #onExpired(incarnation: IncarnationState, why: string): void {
     this.#server.dropLease()
@@ -201,8 +211,8 @@ export class Membership {
   }
 
   /**
-   * The znode of an incarnation, which ends with it. Only the incarnation that has one may write the
-   * registration.
+   * Returns the path of an incarnation's ephemeral znode. An incarnation may write the registration only
+   * while that znode exists.
    */
   #incarnationPath(incarnation: Incarnation): string {
     return incarnationPath(this.#server.id, incarnation)
@@ -239,8 +249,8 @@ export class Membership {
       } catch (error) {
         if (isGone(error)) return // the next connection, or the next incarnation, tries again
         if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
-        // After a bad version, the tree has changed since we looked, and the watch on it tells whose it is
-        // now.
+        // BAD_VERSION means that the cluster's znode has changed. Its watch will show whether the tree is
+        // still ours.
         else if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'BAD_VERSION')
           this.#onRefused(incarnation, error)
         await this.#pause(Math.min(100 * (tries + 1), 1000))
@@ -249,21 +259,22 @@ export class Membership {
   }
 
   /**
-   * Frees a name that is taken. If an earlier incarnation of this very directory has it, that incarnation is
-   * over, because this process holds the directory's lock. So there is no need to wait for its session to
-   * expire. The server of another directory may well be alive.
+   * Deletes the existing registration under this server's id, if an earlier incarnation of the same data
+   * directory wrote it. That incarnation is over, because this process holds the directory's lock, so there
+   * is no need to wait for its session to expire. A server with another directory may still be alive, so its
+   * registration stays.
    *
-   * The znode of the earlier incarnation is deleted with its registration, and every write to a registration
-   * checks that znode. Otherwise:
-   * 1. n1 sends a renewal to a member whose way to the leader is slow, and is killed.
-   * 2. Its next incarnation takes the name over another member, joins, and serves.
-   * 3. The renewal arrives. The registration names the incarnation that is over, and the manager drops n1,
-   *    whose lease is valid.
+   * The earlier incarnation's znode is deleted too, and every write to a registration checks that znode.
+   * Otherwise:
+   * 1. n1 sends a renewal to a coordinator with a slow link to the leader, and is killed.
+   * 2. Its next incarnation registers through another coordinator, joins, and serves.
+   * 3. The old renewal arrives. The registration now names the old incarnation, and the manager removes n1
+   *    although its lease is valid.
    */
   async #makeRoom(incarnation: IncarnationState): Promise<void> {
     try {
       const { data, stat } = await incarnation.client.getData(this.#path)
-      if (!this.#isCurrent(incarnation)) return // the name may belong to our next session by now
+      if (!this.#isCurrent(incarnation)) return // the znode may belong to our next session by now
       const earlier = registrationFromJson(decoder.decode(data))
       if (
         stat.ephemeralOwner === incarnation.client.session.sessionId &&
@@ -316,7 +327,8 @@ export class Membership {
         { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
         { type: 'setData', path: this.#path, data: this.#registration(incarnation) },
       ])
-      // Coordinators that were restored from an old copy may have given it back to the previous session.
+      // Coordinators that were restored from an old backup may list the previous session as the owner. Then
+      // this renewal does not count.
       if (
         written &&
         'stat' in written &&
@@ -349,9 +361,9 @@ export class Membership {
   }
 
   /**
-   * Logs a refusal once, and goes on trying: no answer of the coordinators may end a server that holds data.
-   * The manager may have closed the tree, the secret may be another cluster's, or somebody may have set a
-   * quota. Without a lease, this server answers strong reads by barriers only.
+   * Logs a refusal by the coordinators once. The server keeps retrying, because no reply of the coordinators
+   * may stop a server that holds data. Possible causes are an ACL set by the manager, the secret of another
+   * cluster, or a quota. Without a lease, this server answers strong reads only with barriers.
    */
   #onRefused(incarnation: IncarnationState, error: unknown): void {
     if (!(error instanceof CoordinatorError)) throw error
@@ -375,7 +387,8 @@ export class Membership {
     this.#options.onSession?.(incarnation.client)
     incarnation.client.watchChildren(PATHS.servers, (servers) => {
       for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
-      // Before the manager drops a server, the others must give a sign of life. This is ours.
+      // Renew at once. Before the manager removes a server, it waits for a sign of life from the other
+      // servers.
       this.#inBackground(this.#renew(incarnation))
     })
     incarnation.client.watchChildren(PATHS.chains, (chains) => {
@@ -383,7 +396,10 @@ export class Membership {
     })
   }
 
-  /** Notices a tree that was written anew. If the znode is gone, the rest of the tree is still ours. */
+  /**
+   * Handles a change of the cluster's znode, and ends the incarnation if the znode names another cluster. If
+   * it was deleted, the rest of the tree is still ours.
+   */
   #onCluster(incarnation: IncarnationState, znode: Znode | null): void {
     if (znode === null) return this.#complain(PATHS.cluster, 'is gone')
     incarnation.clusterVersion = znode.stat.version
@@ -394,7 +410,7 @@ export class Membership {
     this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
   }
 
-  /** Keeps the options of the cluster, which an operator may have changed. */
+  /** Stores the options of the cluster, which an operator may have changed. */
   #learnOptions(incarnation: IncarnationState, options: ClusterOptions): void {
     const { memory } = this.#options
     if ((options.generation ?? 0) < (memory?.options?.generation ?? 0)) return
@@ -407,9 +423,9 @@ export class Membership {
   }
 
   /**
-   * Looks up an unknown server that speaks to this one. Usually the news of it is on its way. But
-   * coordinators that were restored from an old copy do not tell a session about changes whose zxid it saw
-   * before.
+   * Looks up an unknown server that has sent us a message. Usually the watch event for it is already in
+   * flight. But coordinators that were restored from an old backup send no events for zxids that the session
+   * has seen before.
    */
   meet(server: ServerId): void {
     if (this.#incarnation !== null) this.#inBackground(this.#lookAtServer(this.#incarnation, server))
@@ -425,13 +441,14 @@ export class Membership {
       try {
         registration = registrationFromJson(decoder.decode((await incarnation.client.getData(path)).data))
       } catch (error) {
-        // Try again: nobody would tell of this server once more, and its neighbour could never answer it.
+        // Retry after a lost connection. No second event would announce this server, so we could never reply
+        // to it.
         if (codeOf(error) !== 'CONNECTION_LOSS' && codeOf(error) !== 'SESSION_MOVED') break
       }
     }
     incarnation.watched.delete(path)
     if (registration === 'unread' || !this.#isCurrent(incarnation)) return
-    // A registration under a wrong name would send everybody to the wrong address.
+    // A registration under another server's name would direct messages to the wrong address.
     if (registration?.server !== id) this.#complain(path, 'is no registration of that server')
     else this.#server.learnServer(registration)
   }
@@ -455,12 +472,12 @@ export class Membership {
     })
   }
 
-  /** Logs a broken znode, which anybody may have written. The earlier content stays in force. */
+  /** Logs an invalid znode, which any client may have written. The server keeps using the earlier content. */
   #complain(path: string, problem: string): void {
     this.#logger.error({ znode: path }, `${path} ${problem}: ignored; correct or delete it`)
   }
 
-  /** Tells the manager where a replica stands. The newest report replaces the earlier ones. */
+  /** Sends a replica's report to the manager. The newest report replaces the earlier ones. */
   report(chain: ChainId, report: ReplicaReport): void {
     if (report.incarnation === this.#incarnation?.number) this.#incarnation.reports.send(chain, report)
   }
@@ -471,7 +488,10 @@ export class Membership {
     })
   }
 
-  /** Closes the session, so that nobody waits for its end. The server must have stopped serving. */
+  /**
+   * Closes the session, so that the manager need not wait for it to expire. The server must have stopped
+   * serving.
+   */
   async stop(): Promise<void> {
     this.#closed = true
     await this.#ownTree.stop()
@@ -482,7 +502,7 @@ export class Membership {
     await Promise.all([incarnation.client.close(), incarnation.previous?.close()])
   }
 
-  /** Ends the session after the disk has failed, which tells the manager. */
+  /** Closes the session after a disk failure, so that the manager removes this server. */
   async abandon(): Promise<void> {
     await this.stop()
   }

@@ -1,7 +1,7 @@
 /**
  * Finds the coordinators of a server's own cluster. Their address may now belong to another cluster, or they
- * may have lost their disks and begun a new one. So the server reads whose tree it is before it reads or
- * writes anything else there.
+ * may have lost their disks and started a new cluster. So the server checks the cluster id in their tree
+ * before it reads or writes anything else there.
  */
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
@@ -12,7 +12,7 @@ import type { MembershipOptions } from './membership-ports.ts'
 export const SHUT_OUT =
   'the coordinators refuse this server: /catenary is closed to it. Start it with the --secret-file of the cluster'
 
-/** Length of a server's session until it knows the options of its cluster. */
+/** The session timeout that a server uses until it knows the options of its cluster. */
 export const SESSION_MS = 2000
 
 /** The longest pause before the next try. */
@@ -38,8 +38,8 @@ export const ownerOf = (znode: Pick<Znode, 'data'>): string | null => optionsOf(
 export class OwnTree {
   readonly #options: MembershipOptions
   /**
-   * Sessions that are being tried. A change of sessions may still look for one when its incarnation has
-   * ended.
+   * The sessions of searches in progress. There can be several, because the search for a session change may
+   * outlive its incarnation.
    */
   readonly #clients = new Set<CoordinatorClient>()
   #stopped = false
@@ -55,13 +55,13 @@ export class OwnTree {
     return sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? SESSION_MS
   }
 
-  /** Tries until it succeeds. @returns null once `stop` was called. */
+  /** Opens sessions until one reaches our own cluster. @returns null once `stop` was called. */
   async find(): Promise<FoundTree | null> {
     const { server, coordinators, clusterId, ports } = this.#options
     for (let tries = 1; !this.#stopped; tries++) {
       const openedAtMs = server.clock.nowMs()
       const askedMs = this.wantedMs
-      // Each try has a session of its own, which begins at another address.
+      // Each attempt opens a new session, which starts at another address.
       const client = ports.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
       this.#clients.add(client)
       const znode = await this.#readCluster(client)
@@ -82,7 +82,10 @@ export class OwnTree {
     return null
   }
 
-  /** Waits while no coordinator can be reached. @returns null if there is nothing to read. */
+  /**
+   * Reads the cluster's znode, and retries while no coordinator is reachable. @returns null if the znode
+   * cannot be read.
+   */
   async #readCluster(client: CoordinatorClient): Promise<Znode | null> {
     for (;;) {
       try {
@@ -101,8 +104,8 @@ export class OwnTree {
   }
 
   /**
-   * Whether the tree is not an old one. An operator may have recovered the coordinators without some that
-   * come back later.
+   * Whether the tree is of the current generation. After an operator has recovered the cluster, an abandoned
+   * coordinator may come back with an old tree.
    */
   #isNewest({ generation = 0 }: ClusterOptions): boolean {
     const { memory, coordinators } = this.#options

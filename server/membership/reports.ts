@@ -13,9 +13,9 @@ interface ReportsOptions {
   readonly client: CoordinatorClient
   readonly server: ServerId
   readonly ports: Pick<ControlPorts, 'timers' | 'onBug'>
-  /** Whether this incarnation goes on. */
+  /** Whether this incarnation is still the current one. */
   readonly isCurrent: () => boolean
-  /** Hears why a report was not written. `repeatUnconfirmed` tries it again. */
+  /** Called when a report could not be written. `repeatUnconfirmed` retries it. */
   readonly onError: (error: unknown) => void
 }
 
@@ -23,7 +23,7 @@ interface ChainReport {
   newest: ReplicaReport
   isConfirmed: boolean
   isWriting: boolean
-  /** The data version of our znode, as it was written last. Null: the znode has to be looked up. */
+  /** The data version of our znode after the last write, or null if the znode must be looked up first. */
   dataVersion: number | null
 }
 
@@ -53,7 +53,7 @@ export class Reports {
     for (const [chain, { newest }] of this.#chains) this.send(chain, newest)
   }
 
-  /** Lets another session of the same incarnation go on with these reports. */
+  /** Hands the reports over to another session of the same incarnation. */
   passTo(next: Reports): void {
     for (const [chain, { newest }] of this.#chains) next.send(chain, newest)
   }
@@ -76,9 +76,10 @@ export class Reports {
   }
 
   /**
-   * Writes without looking first if the version is known, because a move of slots waits for this round trip.
+   * Writes a report. If the znode's version is known, it skips the lookup, because a slot move waits for this
+   * write.
    *
-   * @returns the new version of our znode; null if the caller has to try again.
+   * @returns the new version of our znode, or null if the caller must retry.
    */
   async #tryWrite(path: string, json: string, dataVersion: number | null): Promise<number | null> {
     const { client, ports, isCurrent } = this.#options
@@ -92,10 +93,10 @@ export class Reports {
       if (stat === null) return await client.create(path, json, { ephemeral: true }).then(() => 0)
       if (stat.ephemeralOwner === client.session.sessionId)
         return await this.#tryWrite(path, json, stat.version)
-      await client.delete(path, stat.version) // it was made by an earlier session
+      await client.delete(path, stat.version) // an earlier session created it
     } catch (error) {
       if (!isCoordinatorError(error, 'NO_NODE', 'NODE_EXISTS', 'BAD_VERSION')) throw error
-      // The manager creates the parent.
+      // Wait for the manager to create the parent znode.
       if (error.code === 'NO_NODE')
         await new Promise<void>((done) => ports.timers.after(PARENT_PAUSE_MS, done))
     }

@@ -1,7 +1,7 @@
 /**
  * Moves the registration of a data server to a session with another timeout (ARCHITECTURE §5). The
- * incarnation stays, so no chain changes. Meanwhile the server has no lease and no delegations, because it
- * cannot know which of the two sessions they would rest on.
+ * incarnation stays the same, so no chain is reconfigured. During the move the server has no lease and no
+ * delegations, because it cannot know which of the two sessions they would depend on.
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { Timers } from '../../protocol/timers.ts'
@@ -17,7 +17,10 @@ interface Owner {
   readonly timers: Timers
   isCurrent(incarnation: IncarnationState): boolean
   registration(incarnation: IncarnationState): string
-  /** Ends the record of the old session without closing it, and makes one for the new session. */
+  /**
+   * Creates the incarnation's state for the new session, and retires the old state without closing its
+   * session.
+   */
   continueOn(found: FoundTree, old: IncarnationState): IncarnationState
   onMoved(incarnation: IncarnationState): void
   giveUp(incarnation: IncarnationState, why: string): void
@@ -46,10 +49,10 @@ export async function changeSession(old: IncarnationState, owner: Owner): Promis
 }
 
 /**
- * Repeats the transaction until its outcome is known. It does no harm if it has been committed before.
- * Meanwhile the server neither watches nor reports, although it seems alive. So the incarnation ends if the
- * coordinators refuse the transaction for a session timeout. The next incarnation begins with the new
- * timeout.
+ * Moves the registration to the new session in one transaction. The transaction is idempotent, and is
+ * repeated until its outcome is known. Meanwhile the server neither watches nor reports, although it seems
+ * alive. So if the coordinators keep refusing for a whole session timeout, the incarnation ends, and the next
+ * one begins with the new timeout.
  */
 async function takeRegistration(
   incarnation: IncarnationState,
@@ -66,7 +69,8 @@ async function takeRegistration(
       // A renewal or a report that the old session has sent must not overwrite those of the new one.
       if (previous.state !== 'expired') await previous.sync()
       await incarnation.client.multi([
-        // This fails once the incarnation is over: its session has ended, or its successor has made room.
+        // This fails if the incarnation is over: its session has expired, or the next incarnation has deleted
+        // the znode.
         { type: 'delete', path: incarnationZnode },
         { type: 'create', path: incarnationZnode, data: null, ephemeral: true },
         { type: 'delete', path: name },

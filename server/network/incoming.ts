@@ -1,6 +1,6 @@
 /**
- * Takes in the messages of other servers and clients: decodes them, checks who may send them, and finds the
- * replica or listener.
+ * Receives the messages of other servers and of clients. It decodes them, checks the sender's rights, and
+ * passes them to a replica or listener.
  */
 
 import { ANYBODY, type Principal } from '../../protocol/access.ts'
@@ -18,7 +18,10 @@ import type { WorkQueue } from '../scheduler.ts'
 
 /** An unauthenticated client may send a cluster id of any length. This much of it is repeated in errors. */
 const NAME_SHOWN = 64
-/** Waiting requests of all native clients together. Above it, the client with the most is cut off. */
+/**
+ * Most bytes of queued requests of all native clients together. Above it, the client with the most bytes is
+ * disconnected.
+ */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
 
 export class Incoming {
@@ -32,11 +35,11 @@ export class Incoming {
   }
 
   /**
-   * Takes a payload that the transport has received. That of a server is handled at once. That of a client is
-   * not even decoded before the scheduler allows it.
+   * Handles a payload from the transport. A server's payload is handled at once. A client's payload is
+   * queued, and not even decoded until the scheduler runs that client.
    *
-   * @throws {FrameError} the payload of a server is malformed: the transport closes the connection that
-   * brought it, and reports it once.
+   * @throws {FrameError} the payload of a server is malformed. The transport then closes that connection, and
+   * reports it once.
    */
   readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
     if (!principal.member || !isOfServer(payload)) return this.#inputOf(from).push(payload, principal)
@@ -50,9 +53,9 @@ export class Incoming {
   }
 
   /**
-   * Takes the messages of one payload.
+   * Handles the messages of one payload.
    *
-   * @param principal - who has proved to be the sender. A member of the cluster may say everything.
+   * @param principal - the authenticated sender. A member of the cluster may send any message.
    * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
    */
   onBatch(from: string, batch: Batch, principal: Principal = ANYBODY): void {
@@ -95,8 +98,8 @@ export class Incoming {
   }
 
   /**
-   * Returns the name of the cluster that a batch is for, if that is another one. Then an address has changed
-   * hands: the sender wants the server that was here before, or has the addresses of another cluster.
+   * Returns the cluster id of a batch that is meant for another cluster, or null. This happens when the
+   * sender has a wrong address, or an address that used to belong to another cluster's server.
    */
   #otherClusterOf({ cluster }: RequestBatch): string | null {
     return cluster === undefined || cluster === this.#server.options.clusterId
@@ -104,7 +107,7 @@ export class Incoming {
       : cluster.slice(0, NAME_SHOWN)
   }
 
-  /** @throws {FrameError} the sender is no server of this cluster. */
+  /** @throws {FrameError} the sender is not a server of this cluster. */
   #checkServer(batch: RequestBatch, principal: Principal): void {
     const other = this.#otherClusterOf(batch)
     if (other !== null)
@@ -118,7 +121,7 @@ export class Incoming {
    * Returns the requests of a payload. @throws {FrameError} it is malformed, or this sender may not send it.
    */
   requestsIn(client: string, payload: Payload, principal: Principal): readonly ClientMessage[] {
-    // Messages of servers have wider bounds, so those of a user are refused without being decoded.
+    // Refuse server messages from a user without decoding them, because they have higher size limits.
     if (payload instanceof Uint8Array && isOfServer(payload)) throw noMember(principal)
     const batch = payload instanceof Uint8Array ? clientsBatchOf(payload) : payload
     if (batch.type === 'chain') this.#checkServer(batch, principal)
@@ -129,7 +132,10 @@ export class Incoming {
     return []
   }
 
-  /** A neighbour has sent what this server cannot read. The transport closes its connection next. */
+  /**
+   * Tells a replica that a neighbour has sent a message that cannot be decoded. The transport then closes
+   * that connection.
+   */
   #onUnreadable(server: ServerId, { chain, seq, message }: UnreadableError): void {
     const { replicas, view, ports } = this.#server
     const hosted = replicas.get(chain)
@@ -144,8 +150,8 @@ const noMember = ({ name }: Principal): FrameError =>
 
 /** Whether a payload has messages between servers, as its first bytes say. */
 function isOfServer(payload: Uint8Array): boolean {
-  // This runs for every payload, so the usual beginning is read without making a reader: the id of the
-  // cluster, behind one byte with its length.
+  // This runs for every payload, so the usual prefix is read without a `FieldReader`: one byte of length, and
+  // the cluster id.
   const length = payload[1] ?? 0
   if (payload[0] === FAMILY.cluster && length < 0x80) return payload[2 + length] === FAMILY.chain
   if (payload[0] !== FAMILY.cluster) return payload[0] === FAMILY.chain
@@ -174,11 +180,11 @@ function batchOf(payload: Uint8Array): RequestBatch {
   }
 }
 
-/** A connection is not read further while so many bytes of its requests wait. */
+/** Reading from a connection is paused while more than this many bytes of its requests are queued. */
 const PAUSE_BYTES = 256 * 1024
 /** Memory for a payload besides its bytes; an estimate. */
 const PAYLOAD_OVERHEAD_BYTES = 256
-/** Reads of single keys in a row that run without a look at the clock, which would slow them down. */
+/** Most single-key reads that run without a check of the clock, because that check would slow them down. */
 const SHORT_READS_MAX = 16
 
 /** A payload as it has arrived, or its messages if it is decoded already. */
@@ -193,7 +199,7 @@ interface Waiting {
   handled: number
 }
 
-/** The requests of one native client, which wait in their order until the scheduler gives it time. */
+/** The requests of one native client, queued in order until the scheduler runs them. */
 class ClientInput implements Holder {
   readonly queue: WorkQueue
   heldBytes = 0
@@ -218,7 +224,9 @@ class ClientInput implements Holder {
     if (this.heldBytes > 0) this.#balance()
   }
 
-  /** Forgets the requests that wait. They are lost like those that were on the way when the link broke. */
+  /**
+   * Drops the queued requests. The client treats them like requests that were in flight when the link broke.
+   */
   clear(): void {
     this.#waiting = []
     this.#first = 0
@@ -257,7 +265,7 @@ class ClientInput implements Holder {
     }
   }
 
-  /** @returns false if the slice is over before the last message. */
+  /** Handles the messages of one payload. @returns false if the time slice ended before the last message. */
   #handleMessages(waiting: Waiting): boolean {
     const { payload, principal } = waiting
     waiting.messages ??= this.#server.incoming.requestsIn(this.#client, payload, principal)

@@ -13,18 +13,18 @@ import { TRANSPORT_LIMITS, type Transport } from '../../protocol/transport.ts'
 import type { Carrier, Traffic } from '../ports.ts'
 
 /**
- * A payload is closed at about this size. With one more value of the largest size, it is still far below what
- * the transport refuses.
+ * A batch is sent early when it reaches this size. Even with one more value of the largest size, it is far
+ * below the transport's limit.
  */
 const PAYLOAD_BYTES = 4 * 1024 * 1024
 
 /**
- * A client that has this much to read gets no further data. Even with the largest answer on top, its
- * connection stays below the bound at which it is closed and the client would ask for everything again.
+ * A client with more unread output than this gets no more read results. Even with the largest reply added,
+ * its queue stays below the limit at which the connection is closed and the client would retry everything.
  */
 const UNREAD_BYTES_MAX = 24 * 1024 * 1024
 
-/** The counts that a carrier keeps. */
+/** The traffic counters of a carrier. */
 export type Sent = Record<Exclude<keyof Traffic, 'syncs'>, number>
 
 interface Batch<Name, Item> {
@@ -33,10 +33,7 @@ interface Batch<Name, Item> {
   bytes: number
 }
 
-/**
- * Stands in until the server listens: it has no links yet, so what it would send is lost, as on a broken
- * link.
- */
+/** The carrier that is used until the server listens. It drops all messages, like a broken link. */
 const NO_LINKS: Carrier = {
   toServer: () => {},
   toClient: () => true,
@@ -46,18 +43,18 @@ const NO_LINKS: Carrier = {
 }
 
 export class Outgoing {
-  /** Takes the payloads. It is replaced once, when the server begins to listen. */
+  /** Sends the batches. It is replaced once, when the server starts to listen. */
   carrier = NO_LINKS
   readonly #toServers = new Batches<ServerId, ChainItem>()
   readonly #toClients = new Batches<string, ServerMessage>()
   /**
-   * Clients for which the carrier took no more in this iteration. They are gone, or too slow and about to be
-   * cut off.
+   * Clients for which the carrier has refused a payload in this iteration. They have disconnected, or are too
+   * slow and are being disconnected.
    */
   readonly #refused = new Set<string>()
   readonly #onBytes: (bytes: number) => void
 
-  /** @param onBytes - hears the size of each message, which is encoded and sent later. */
+  /** @param onBytes - called with the size of each message when it is queued. */
   constructor(onBytes: (bytes: number) => void = () => {}) {
     this.#onBytes = onBytes
   }
@@ -70,12 +67,12 @@ export class Outgoing {
     if (batch.bytes >= PAYLOAD_BYTES) this.#sendServer(batch)
   }
 
-  /** Whether to stop working for this client. */
+  /** Whether messages to this client are being dropped, so that work for it should stop. */
   refuses(client: string): boolean {
     return this.#refused.has(client)
   }
 
-  /** Whether a client has to read before it is given more data. */
+  /** Whether a client has too much unread output to be sent more data. */
   isFull(client: string): boolean {
     const waiting = this.carrier.waitingBytes?.(client) ?? 0
     return waiting + this.#toClients.bytesOf(client) > UNREAD_BYTES_MAX
@@ -115,7 +112,7 @@ export class Outgoing {
   }
 }
 
-/** One batch of messages for each receiver. Receivers without a message cost an iteration nothing. */
+/** One batch of messages for each receiver. An iteration spends no time on receivers without messages. */
 class Batches<Name, Item> {
   readonly #batches = new Map<Name, Batch<Name, Item>>()
   /** Batches that were begun in this iteration. */
@@ -156,10 +153,10 @@ class Batches<Name, Item> {
 }
 
 /**
- * Makes the carrier of a real server, which encodes its messages and sends them over a transport.
+ * Creates the carrier of a real server, which encodes messages and sends them over a transport.
  *
- * @param notSent - hears why the transport did not take a message for another server.
- * @param clusterId - the cluster that other servers must belong to. Default: the messages do not say.
+ * @param notSent - called with the reason when the transport refuses a payload for another server.
+ * @param clusterId - the cluster that receiving servers must belong to. Default: payloads name no cluster.
  */
 export const carrierOver = (
   transport: Transport,

@@ -4,11 +4,14 @@ import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ServerContext } from '../context.ts'
 
-/** Nothing is published to a server while more than this waits for it. The link breaks at four times that. */
+/**
+ * Published messages to a server are dropped while more than this many bytes are queued for it. The link
+ * breaks at four times as much.
+ */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024
 
 export class Peers {
-  /** Hears what the Redis clients of other servers publish. */
+  /** Called with each message that a Redis client of another server has published. */
   onPublished: (payload: Uint8Array) => void = () => {}
   readonly #server: ServerContext
   /** Messages from one chain to another whose replicas are both here. */
@@ -18,7 +21,7 @@ export class Peers {
     this.#server = server
   }
 
-  /** Takes a message of another server. One for a chain without a replica here is dropped. */
+  /** Handles a message from another server. A message for a chain without a replica here is dropped. */
   receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
     if (message.type === 'pubsub') this.onPublished(message.payload)
     else this.#server.replicas.get(chain)?.receive(from, message)
@@ -39,9 +42,9 @@ export class Peers {
   }
 
   /**
-   * Publishes to all other servers, at most once, and in order for as long as the link stands. Chains use the
-   * same link. A user who publishes faster than the link takes it is therefore not heard there: otherwise the
-   * link would break, and with it everybody's writes.
+   * Sends a published message to all other servers, at most once, and in order while the link is up. The
+   * message is dropped if the link is congested. Otherwise a fast publisher could break the link, which the
+   * chains also use for writes.
    */
   publish(payload: Uint8Array): void {
     const { id, view, outgoing, iteration } = this.#server

@@ -1,14 +1,14 @@
 /**
- * The monotonic clock for leases, in milliseconds. A suspended machine stops it. So if the wall clock has
- * gained more than a second on it, it jumps ahead by as much, because a lease must not outlast the time after
- * which the others give it up.
+ * The monotonic clock for leases, in milliseconds. The system's monotonic clock stops while a machine is
+ * suspended, which would make a lease last too long. So if the wall clock has advanced over a second more
+ * than the monotonic clock, this clock jumps ahead by the difference.
  */
 export class LeaseClock {
   #offset = 0
   #monotonic = performance.now()
   #wall = Date.now()
 
-  /** Call often: what happens between two calls is what a jump is measured over. */
+  /** Returns the time. Call it often, because a jump is detected by comparing two consecutive calls. */
   nowMs(): number {
     const monotonic = performance.now()
     const wall = Date.now()

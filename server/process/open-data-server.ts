@@ -27,30 +27,31 @@ import { LeaseClock } from './clock.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
   readonly data: DataDirectory
-  /** Default: none. */
+  /** Stores what the server knows about its cluster. Default: none. */
   readonly memory?: ClusterMemory
-  /** Default: asks the system about the disk that the data directory is on. */
+  /** Returns the free disk space. Default: asks the system about the disk of the data directory. */
   readonly disk?: () => DiskSpace
   readonly clusterName: string
   readonly transport: string
   readonly listen: Address
-  /** The proof that both sides of a native connection must give. Default: nothing. */
+  /** The authentication for both sides of a native connection. Default: none. */
   readonly proof?: LinkProof
   /** TLS of native connections over tcp. Default: null, none. */
   readonly tls?: NodeTls | null
   /**
-   * Recognises clients by their certificates where there is no `proof`. Default: null, everybody is let in.
+   * Authenticates clients by their certificates if there is no `proof`. Default: null, every client is
+   * accepted.
    */
   readonly certificates?: Certificates | null
   readonly logger: Logger
-  /** Hears how long each fdatasync of the log took. */
+  /** Records the duration of each fdatasync of the log. */
   readonly syncTimes?: { add(ms: number): void }
 }
 
-/** A link that breaks again and again shows well enough in one line a second. */
+/** Rate limit for log lines about broken links, because a link may break again and again. */
 const LINK_LINES_PER_SECOND = 1
 
-/** Recovers what the disk holds, then listens. */
+/** Recovers the server's data from the disk, then listens. */
 export async function openDataServer(options: OpenDataServerOptions): Promise<DataServer> {
   const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
   const sent = { messages: 0, payloads: 0, bytes: 0 }
@@ -115,7 +116,7 @@ function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOpt
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...events,
-    // A sync would wait for the batch of a store, too.
+    // Do not block while a store writes a batch, because the sync would wait for that batch too.
     mayBlock: () => !isStoreWriting() && events.mayBlock?.() === true,
   })
   function* records(): Generator<StoredRecord> {

@@ -1,4 +1,4 @@
-/** Opens a data server's http listener: health, readiness, metrics, and copies of its chains. */
+/** Opens a data server's http listener, for health, readiness, metrics and backups. */
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { Address } from '../../protocol/transport.ts'

@@ -47,11 +47,11 @@ interface ServerProcessOptions {
   readonly port: number
   readonly httpPort: number
   readonly zone: string
-  /** Null: as the options of the cluster say when the session begins. */
+  /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
   readonly sessionTimeoutMs: number | null
   /**
-   * How late the ensemble's leader may hear of a renewal: a tick of Apache ZooKeeper. Our leader hears it at
-   * once.
+   * How late the coordinators' leader may learn of a renewal: one tick with Apache ZooKeeper, 0 with our
+   * coordinators.
    */
   readonly touchLagMs: number
   readonly coordinators: readonly string[]
@@ -59,20 +59,20 @@ interface ServerProcessOptions {
   readonly transport: string
   /** See `copyShare` of the chain's limits. Default: that of the chain. */
   readonly joinRate?: number
-  /** Port of the Redis listener; 0 takes a free one; null: there is no listener. */
+  /** Port of the Redis listener. 0 selects a free port, and null disables the listener. */
   readonly redisPort?: number | null
   /**
-   * Port for the chains that this server follows, if there are several. Null: `REPLICA_PORT_OFFSET` above the
-   * other.
+   * The second Redis port, for the chains that this server does not head. It is opened only if there are
+   * several chains. Default: `redisPort` plus `REPLICA_PORT_OFFSET`.
    */
   readonly redisReplicaPort?: number | null
-  /** Whether the Redis listener also answers for other servers. */
+  /** Whether the Redis listener forwards requests for keys of other servers. */
   readonly redisProxy?: boolean
-  /** The cluster's secret. Default: null, the cluster has none, and nobody has to prove who he is. */
+  /** The cluster's secret. Default: null, which turns authentication by secret off. */
   readonly secret?: ClusterSecret | null
   /** Default: null, no listener and no link uses TLS. */
   readonly tls?: TlsFiles | null
-  /** Version of this program, which the listeners show. */
+  /** Version of this program, which the listeners report. */
   readonly version?: string
   readonly logger: Logger
   /** Returns the code of the replication protocol that the cluster's options name. */
@@ -152,7 +152,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   return { stop: () => stopAll({ server, membership, redis, http, tls, data, logger }) }
 }
 
-/** Refuses wrong names and addresses before a directory is made for the server. */
+/** Validates names and addresses before the server's data directory is created. */
 function checkOptions(options: ServerProcessOptions): void {
   checkNodeName('node', options.id)
   checkNodeName('cluster', options.clusterName)
@@ -185,7 +185,8 @@ function registrationOf(
 }
 
 /**
- * Lets others watch the tree in each session. The server's status shows what the manager notes about chains.
+ * Sets the other watches of each new session: on the users, and on the manager's notes for the server's
+ * status.
  */
 const watchersOf = (guard: Guard, server: DataServer) => (session: CoordinatorClient) => {
   guard.users?.follow(session)
@@ -206,7 +207,7 @@ interface Parts {
 }
 
 async function stopAll({ server, membership, redis, http, tls, data, logger }: Parts): Promise<void> {
-  server.loseSession() // it stops serving here, so that the session may end
+  server.loseSession() // stop serving before the session is closed
   await membership?.stop()
   await redis?.close()
   await server.stop()
@@ -216,7 +217,7 @@ async function stopAll({ server, membership, redis, http, tls, data, logger }: P
   logger.info('data server has stopped')
 }
 
-/** The members of a Redis Cluster use this offset for their own connections, so firewalls know it. */
+/** Redis Cluster uses this offset for its cluster bus, so firewalls often allow that port already. */
 const REPLICA_PORT_OFFSET = 10_000
 
 const replicaPortFor = (port: number): number => {
@@ -238,7 +239,7 @@ async function openRedis(
   const { transport, clusterName: cluster } = options
   if (redisPort === null) return null
   const local = new LocalStore(server)
-  // Use the name that is in its certificate, and that all others dial.
+  // Use the host name, which is in the server's certificate and which all other processes dial.
   const address = server.address === null ? null : { host, port: server.address.port }
   const security = {
     ...(secret !== null && { credentials: memberCredentials(secret) }),
@@ -261,7 +262,10 @@ async function openRedis(
   })
 }
 
-/** Logs the exceptions that have ended a request. A client can repeat its request, so lines are limited. */
+/**
+ * Logs exceptions that have aborted a request. The lines are rate-limited, because a client can repeat its
+ * request.
+ */
 function faultLines(logger: Logger): (error: unknown) => void {
   const log = closedLines(logger, 'redis: a request has failed because of a bug; please report it', 1)
   return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
@@ -270,7 +274,8 @@ function faultLines(logger: Logger): (error: unknown) => void {
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
 async function findCluster(options: ServerProcessOptions, ports: ControlPorts, data: DataDirectory) {
   const memory = new ClusterMemory(data.path)
-  // The coordinators may refuse their old directories. The old version must then still open this one.
+  // Do not upgrade an old data directory before the coordinators answer. They may refuse their own old
+  // directories, and the old release must then still be able to open this one.
   const startsAlone = memory.options !== null && !data.isOutdated
   const cluster = await clusterOptions(options, ports, { remembered: memory.options, startsAlone })
   data.adoptCluster(cluster.clusterId)
@@ -283,8 +288,8 @@ const PATIENCE_MS = 5000
 
 /**
  * Waits until the cluster's first manager has written the options. A server that has belonged to the cluster
- * before also starts without the coordinators. It serves nothing until they admit it, but it can tell what it
- * holds.
+ * before also starts without the coordinators. It serves nothing until they admit it, but it can report which
+ * data it has.
  */
 async function clusterOptions(
   options: ServerProcessOptions,
@@ -298,7 +303,7 @@ async function clusterOptions(
   let isLate = false
   const patience = setTimeout(() => {
     isLate = startsAlone
-    if (isLate) void client.close() // this ends the request that is under way
+    if (isLate) void client.close() // this aborts the pending request
   }, PATIENCE_MS)
   const waiting = setInterval(() => {
     options.logger.warn(
@@ -316,8 +321,8 @@ async function clusterOptions(
         return null
       })
       const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
-      // This server starts with the options of its own cluster. The membership finds out whose coordinators
-      // these are.
+      // If the coordinators serve another cluster, start with the stored options of our own. The membership
+      // handles the mismatch.
       if (cluster !== null)
         return remembered && remembered.clusterId !== cluster.clusterId ? remembered : cluster
       if (isLate && remembered !== null) {

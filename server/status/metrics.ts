@@ -1,4 +1,4 @@
-/** The metrics of a data server. docs/OPERATIONS.md says for each what to do when it is bad. */
+/** The metrics of a data server. For each metric, docs/OPERATIONS.md says what to do about a bad value. */
 import { membersWanted } from '../../protocol/cluster.ts'
 import type { DataServerStatus, HostedReplicaStatus } from '../../protocol/status.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
@@ -74,7 +74,7 @@ const SERVER: readonly Family<ServerView>[] = [
 
 type OfReplica = (replica: HostedReplicaStatus) => number | boolean | undefined
 
-/** A number of each replica; a replica that does not report it has no row. */
+/** Builds one row for each replica that reports the value. */
 const each =
   (value: OfReplica) =>
   ({ status }: ServerView): Row[] =>
@@ -86,7 +86,7 @@ const each =
 const gaugeOfEach = (name: string, help: string, value: OfReplica) => gauge(name, help, each(value))
 const counterOfEach = (name: string, help: string, value: OfReplica) => counter(name, help, each(value))
 
-/** A number of each replica with a successor. */
+/** Builds a gauge with one row for each replica that has a successor. */
 const gaugeOfLinks = (
   name: string,
   help: string,

@@ -3,11 +3,11 @@ import type { ChainId } from '../../protocol/ids.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 
 /**
- * Whether a data server serves everything that it should. `/readyz` shows it, and a rolling restart waits for
- * it before the next server. A lease is not needed, because without coordinators the server goes on through
- * the chain. A spare server is ready if its disk has room.
+ * Checks whether a data server serves everything that it should. `/readyz` reports this, and a rolling
+ * restart waits for it before the next server. A lease is not needed, because without one the server answers
+ * strong reads with barriers. A spare server is ready if its disk has room.
  *
- * @returns null if it is ready, else the reason.
+ * @returns null if the server is ready, otherwise the reason.
  */
 export function unreadyReason(status: DataServerStatus): string | null {
   if (status.storage !== 'ok') return `the disk failed: ${status.storage}`

@@ -2,7 +2,9 @@ import type { ServerReport } from '../../coordinator/manager/recovery.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 
-/** Returns what counts of a server's status when the coordinators have lost the tree. */
+/**
+ * Extracts the parts of a server's status that are needed to recover coordinators that have lost their data.
+ */
 export const serverReportOf = ({ server, configurations, replicas }: DataServerStatus): ServerReport => ({
   server: asServerId(server),
   configurations,

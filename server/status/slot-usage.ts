@@ -1,4 +1,4 @@
-/** Counts the keys, bytes and requests of each slot, and only when an operator asks. */
+/** Counts the keys, bytes and requests of each slot when an operator requests it. */
 
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -16,7 +16,7 @@ import type { StoreSnapshot } from '../storage/durable-store.ts'
 export const perSlotSchema = v.array(count)
 
 export type SlotSizes = v.InferOutput<typeof slotSizesSchema>
-/** `bytes` counts keys and values. */
+/** The number of keys in each slot, and the bytes of its keys and values. */
 export const slotSizesSchema = v.object({ keys: perSlotSchema, bytes: perSlotSchema })
 
 /** Requests are counted for this long. */
@@ -27,9 +27,9 @@ const COUNTS_AT_ONCE_MAX = 4
 export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fill(0)
 
 /**
- * Reads a whole snapshot, with at most half of one core.
+ * Counts the keys and bytes of each slot in a snapshot, using at most half of one core.
  *
- * @param onPage - is called now and then. It may throw to end the counting.
+ * @param onPage - called after each page. It may throw to abort the count.
  */
 export async function sizesOf(snapshot: StoreSnapshot, onPage: () => void): Promise<SlotSizes> {
   const [keys, bytes] = [zeroForEachSlot(), zeroForEachSlot()]
@@ -49,7 +49,10 @@ export async function sizesOf(snapshot: StoreSnapshot, onPage: () => void): Prom
   }
 }
 
-/** Returns a function that tells the asker every second that the work goes on, and throws if it has gone. */
+/**
+ * Returns a function that sends `102 Processing` at most once a second, and throws if the client has
+ * disconnected.
+ */
 export function keepWaiting(response: ServerResponse): () => void {
   let toldMs = performance.now()
   return () => {

@@ -7,7 +7,10 @@ import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
 
-/** One record in so many is remembered, so that the log can be cut there once a store holds what it says. */
+/**
+ * The log position of every this many records is remembered as a mark. The log can be cut at a mark once the
+ * store has flushed that far.
+ */
 const MARK_EVERY = 1024
 
 interface Mark {
@@ -31,23 +34,21 @@ interface Pending extends Durable {
 interface ChainTrack {
   /** Positions that wait to become durable, one for each iteration. */
   pending: Pending[]
-  /** The position of this iteration, which moves as its records are written. */
+  /** The pending position of the current iteration. It advances as records are written. */
   open: Pending | null
-  /** Truncations and resets of this incarnation. */
+  /** Number of truncations and resets since the process started. */
   rewrites: number
   marks: Mark[]
   sinceMark: number
   lastSeq: number
   flushedSeq: number
-  /** The newest `member` record, until the store says the same. */
+  /** The newest `member` record, until the store has flushed the same epoch. */
   member: { readonly epoch: Epoch; readonly walPosition: number } | null
 }
 
 type Wanted = Exclude<LogRecord, { type: 'commit' }>
 
-/**
- * Records that are written together: entries of one chain that follow one another, or one of another type.
- */
+/** Records that are written together: consecutive entries of one chain, or one record of another type. */
 interface Run {
   readonly chain: ChainId
   readonly records: Wanted[]
@@ -57,8 +58,8 @@ interface Run {
 const RUN_BYTES_MAX = 256 * 1024
 
 /**
- * Writes the records of replicas to the log, tells each replica what has become durable, and drops what the
- * stores hold. Commit watermarks are hints, and only the last one of an iteration is written.
+ * Writes the replicas' records to the log, reports what has become durable, and drops records that the stores
+ * have flushed. Commit watermarks are only hints, and only the last one of an iteration is written.
  */
 export class ChainLog {
   readonly #wal: ServerWal
@@ -73,13 +74,16 @@ export class ChainLog {
     this.#writer = writer
   }
 
-  /** Takes a record. It is encoded at the end of the iteration, after the successor has been sent it. */
+  /**
+   * Queues a record. It is encoded at the end of the iteration, after the entries have been sent to the
+   * successor.
+   */
   append(chain: ChainId, record: LogRecord): void {
     if (record.type === 'commit') {
       this.#commits.set(chain, record.position)
       return
     }
-    if (record.type === 'reset') this.#commits.delete(chain) // the watermark is about what is void now
+    if (record.type === 'reset') this.#commits.delete(chain) // the watermark refers to discarded entries
     const bytes = record.type === 'entry' ? entryBytes(record.entry) : RUN_BYTES_MAX
     const run = this.#runs.at(-1)
     if (run?.chain === chain && record.type === 'entry' && run.bytes < RUN_BYTES_MAX) {
@@ -107,12 +111,12 @@ export class ChainLog {
     this.#wal.write()
   }
 
-  /** Lets the records of a removed chain be dropped with those of the others. */
+  /** Forgets a removed chain, so that its records no longer keep the log from being cut. */
   forget(chain: ChainId): void {
     this.#tracks.delete(chain)
   }
 
-  /** Brings the hints at least to the page cache. */
+  /** Writes the buffered hints to the operating system's page cache, without requiring a sync. */
   writeHints(): void {
     this.#wal.writeHints()
   }
@@ -147,16 +151,16 @@ export class ChainLog {
       const newest = track.pending[count - 1]
       if (newest === undefined) continue
       track.pending.splice(0, count)
-      const { epoch, seq } = newest.position // `position` may be a whole entry
+      const { epoch, seq } = newest.position // copy, because `position` may be a whole entry
       durable.push([chain, { ...newest, position: { epoch, seq } }])
     }
     return durable
   }
 
   /**
-   * Drops the part of the log that all stores hold. The store of `chain` now survives a power cut up to
-   * `seq`, and says that its replica was a member in `memberEpoch`. A replica that had lost its last `member`
-   * record could not come back as the last serving one.
+   * Drops the part of the log that all stores have flushed. The store of `chain` is now durable up to `seq`,
+   * and records membership in `memberEpoch`. A newer `member` record must stay in the log, or the replica
+   * could not restart the chain as its last serving member.
    */
   onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
     const flushed = this.#track(chain)
@@ -165,7 +169,7 @@ export class ChainLog {
     let safe = this.#wal.lastPosition
     for (const track of this.#tracks.values()) {
       if (track.member !== null) safe = Math.min(safe, track.member.walPosition)
-      if (track.flushedSeq >= track.lastSeq) continue // the store has all of it
+      if (track.flushedSeq >= track.lastSeq) continue // the store has flushed all records of this chain
       let marked = 0
       while (track.marks[0] !== undefined && track.marks[0].seq <= track.flushedSeq) {
         marked = track.marks[0].walPosition
@@ -194,7 +198,7 @@ export class ChainLog {
   }
 }
 
-/** Notes where a record stands, so that it can be reported as durable and later be dropped. */
+/** Records the log position of a record, so that it can be reported as durable and later be dropped. */
 function note(track: ChainTrack, record: Wanted, walPosition: number): void {
   if (record.type === 'member') {
     track.member = { epoch: record.epoch, walPosition }
@@ -223,14 +227,14 @@ function mark(track: ChainTrack, walPosition: number): void {
   track.marks.push({ seq: track.lastSeq, walPosition })
 }
 
-/** How the log of a server is synced, so that it keeps the promise of the cluster. */
+/** The log's fsync policy for each durability setting of the cluster. */
 export const FSYNC: Readonly<Record<Durability, FsyncPolicy>> = {
   sync: 'sync',
   interval: 'interval',
   memory: 'never',
 }
 
-/** What an acknowledged write rests on at one server. An operator may change it while the server runs. */
+/** The durability setting of one server's log. An operator may change it while the server runs. */
 export class LogDurability {
   readonly #wal: Pick<ServerWal, 'policy' | 'usePolicy'>
   readonly #first: FsyncPolicy
@@ -249,7 +253,7 @@ export class LogDurability {
     return DURABILITIES.find((durability) => FSYNC[durability] === this.policy) ?? 'memory'
   }
 
-  /** Follows the options of the cluster as soon as everything before is synced. */
+  /** Switches to the cluster's durability setting, as soon as all earlier records are synced. */
   follow({ durability }: ClusterOptions): void {
     this.#wal.usePolicy?.(FSYNC[durability])
   }

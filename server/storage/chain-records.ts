@@ -1,4 +1,7 @@
-/** Encodes the records of chains for the one log: a type, the name of the chain, and the content. */
+/**
+ * Encodes the records of chains for the server's shared log. A record has a type, the name of its chain, and
+ * its content.
+ */
 import type { LogRecord } from '../../chain/events.ts'
 import { decodeReadable, encodeEntries } from '../../protocol/codec/entry-codec.ts'
 import { type Entry, emptyEntry } from '../../protocol/entry.ts'
@@ -48,7 +51,7 @@ export function recordWriter(wal: Wal): RecordWriter {
   }
 }
 
-/** Returns what stands before each record of a chain: the length of its name, and the name. */
+/** Returns the prefix of each record of a chain: the length of the chain's name, and the name. */
 export function recordHeader(chain: ChainId): Uint8Array {
   const header = new Uint8Array(1 + chain.length)
   header[0] = chain.length
@@ -56,7 +59,9 @@ export function recordHeader(chain: ChainId): Uint8Array {
   return header
 }
 
-/** Encodes the content. The log must copy it at once, because the next call may write over it. */
+/**
+ * Encodes a record's content. The log must copy the result at once, because the next call may overwrite it.
+ */
 export function recordPayload(record: LogRecord): Uint8Array {
   switch (record.type) {
     case 'entry':
@@ -79,7 +84,7 @@ export function recordPayload(record: LogRecord): Uint8Array {
   }
 }
 
-/** @throws {WalCorruptError} a type that no version has written. */
+/** Decodes one record of the write-ahead log. @throws {WalCorruptError} its type is unknown. */
 export function* storedRecords({ type, payload: bytes, position }: WalRecord): Generator<StoredRecord, void> {
   const nameEnd = 1 + (bytes[0] ?? 0)
   const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))

@@ -13,20 +13,24 @@ import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /**
- * A store that nobody reads applies this much at a time, which costs less than a little in each iteration.
+ * A store without readers applies entries in batches of this size, which is cheaper than a few in each
+ * iteration.
  */
 const GATHERED_BYTES = 128 * 1024
 
 /**
- * Applies committed entries only when somebody reads, or after the iteration's messages have left.
- * Nobody can tell the difference. But the ack leaves first, so the predecessor works while this replica
- * applies. Otherwise a write would wait for the store of each replica in turn on its way back to the head.
+ * Delays applying committed entries until the next read, or until the iteration's messages have been sent.
+ * Readers see no difference. But the ack is sent first, so the predecessor works while this replica applies
+ * the entries. Otherwise an ack would wait for the store of each replica on its way back to the head.
  */
 export class DeferredStore implements DurableStore {
   readonly #store: DurableStore
   #entries: Entry[] = []
   #bytes = 0
-  /** Whether anybody has used the store since `catchUp`. The next reader should not have to wait then. */
+  /**
+   * Whether the store was used since the last `catchUp`. If so, entries are applied in every iteration, so
+   * that the next reader does not wait.
+   */
   #isUsed = false
 
   constructor(store: DurableStore) {
@@ -105,7 +109,10 @@ export class DeferredStore implements DurableStore {
     return this.#current().keyCount
   }
 
-  /** The head asks at every write. Its log tells about entries that are not applied yet. */
+  /**
+   * Does not apply the pending entries, because the head reads this at every write. The head checks its log
+   * for those entries.
+   */
   get hasParts(): boolean {
     return this.#store.hasParts
   }
@@ -125,7 +132,7 @@ export class DeferredStore implements DurableStore {
     return this.#store.storedBytes ?? 0
   }
 
-  /** @returns null if the store beneath has no snapshots. */
+  /** @returns null if the wrapped store does not support snapshots. */
   openSnapshot(): StoreSnapshot | null {
     return this.#current().snapshot?.() ?? null
   }

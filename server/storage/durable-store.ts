@@ -1,22 +1,22 @@
 import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
 import type { Key, Position } from '../../protocol/ids.ts'
 
-/** A clean store that reaches the disk in the background. */
+/** A store of clean versions that is written to the disk in the background. */
 export interface DurableStore extends CleanStore {
   /** Makes everything applied so far survive a power cut. Resolves with its position. */
   flush(): Promise<Position>
   close(): Promise<void>
-  /** Memory that changes hold on their way to the disk. */
+  /** The memory used by changes that are not on the disk yet. */
   readonly overlayBytes: number
-  /** Room that keys and values take on the disk. Absent: the store does not know. */
+  /** The disk space used by keys and values, if the store knows it. */
   readonly storedBytes?: number
-  /** Keeps the present state so that it can be read later. Absent: the store cannot do that. */
+  /** Opens a snapshot of the current state. Absent if the store does not support snapshots. */
   snapshot?(): StoreSnapshot
 }
 
 /**
- * The state of a store at one position, whatever is applied meanwhile. It costs memory and disk until it is
- * closed.
+ * The state of a store at one position. Later writes do not change it. It uses memory and disk space until it
+ * is closed.
  */
 export interface StoreSnapshot {
   readonly applied: Position

@@ -1,11 +1,12 @@
 /**
- * The clean store on disk. Reads are synchronous: they look into an overlay in memory first, then into LMDB's
- * memory map. Writes go to the overlay and are visible at once. A background batch moves them to LMDB in one
- * transaction, with the position that they lead to. So the file always holds exactly the state at some
- * position.
+ * Stores the clean versions on disk, in LMDB. Writes go to an *overlay* in memory and are visible at once.
+ * Reads are synchronous: they check the overlay first, then LMDB's memory map. In the background, a batch of
+ * writes and its log position go to LMDB in one transaction. So the file always holds exactly the state at
+ * some position.
  *
- * A batch is on the disk before `onFlushed` names its position. After a crash or a power cut, the file is
- * whole, but may be behind: the write-ahead log must keep everything after the last position that was named.
+ * A batch is on the disk before `onFlushed` reports its position. After a crash or a power cut, the file is
+ * consistent, but may be behind. So the write-ahead log must keep everything after the last reported
+ * position.
  */
 import type {
   Due,
@@ -55,17 +56,17 @@ export interface LmdbStoreOptions {
   /** A directory for this store alone, used by one process. It is created if absent. */
   readonly path: string
   /**
-   * The store would survive a power cut up to here, with this `memberEpoch`, so the log before it is no
-   * longer needed.
+   * Called when the store is durable up to `applied`, with this `memberEpoch`. The log before that position
+   * is no longer needed.
    */
   readonly onFlushed?: (applied: Position, memberEpoch: Epoch) => void
-  /** Hears once that a batch could not be written. Reads go on, but nothing more reaches the disk. */
+  /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
   readonly onFailure?: (error: Error) => void
   /**
-   * A batch is cut when it is this large, has this many keys, or is this old. Batches are rare, so that a key
-   * that changes often is written once: each batch costs an fsync that delays the log's own fdatasync, and
-   * rewrites a page for nearly every key. The bound on keys limits the memory of small items.
-   * Defaults: 32 MiB, 16,384, 5 s.
+   * A batch is written when it reaches this size, number of keys or age. Batches are rare, so that a key that
+   * changes often is written once: each batch costs an fsync that delays the log's own fdatasync, and
+   * rewrites a page for nearly every key. The limit on keys bounds the memory of small items. Defaults: 32
+   * MiB, 16,384, 5 s.
    */
   readonly batchBytes?: number
   readonly batchKeys?: number
@@ -73,7 +74,10 @@ export interface LmdbStoreOptions {
 }
 
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
-/** Keys of moving slots come in their order, so small batches share few pages, and pause clients less. */
+/**
+ * The batch size for keys of a slot move. They arrive in key order, so small batches rewrite few pages twice,
+ * and delay clients less.
+ */
 const COPIED_KEYS = 2048
 const SNAPSHOT_PAGE_ITEMS_MAX = 2048
 
@@ -82,10 +86,13 @@ export class LmdbStore implements DurableStore {
   readonly #options: LmdbStoreOptions
   readonly #file: StoreFile
   readonly #sessions = new SessionTable()
-  /** Holds no key that is in an overlay: the key's first write removes it here. */
+  /**
+   * A cache of items read from LMDB. It never has a key that is in an overlay, because a write removes the
+   * key from it.
+   */
   readonly #recent = new RecentItems()
   readonly #batch: typeof BATCH
-  /** Everything but `applied`, which changes with every entry. */
+  /** The metadata except `applied`, which is kept apart because it changes with every entry. */
   #meta: Omit<StoreMeta, 'applied'> = EMPTY_META
   #applied: Position = EMPTY_POSITION
   #keyCount = 0
@@ -101,7 +108,7 @@ export class LmdbStore implements DurableStore {
   #timer: NodeJS.Timeout | null = null
   #immediate: NodeJS.Immediate | null = null
   #failure: Error | null = null
-  /** Closes each open snapshot. The file must not be closed before. */
+  /** A function that closes each open snapshot. All must be called before the file is closed. */
   readonly #snapshots = new Set<() => void>()
   #closed = false
 
@@ -113,7 +120,8 @@ export class LmdbStore implements DurableStore {
       delayMs: options.batchDelayMs ?? BATCH.delayMs,
     }
     this.#file = new StoreFile(options.path)
-    // Reads do not look beneath an overlay that was cleared, and its batch creates the file.
+    // If there is no file yet, mark the overlay as cleared. Reads then skip LMDB, and the first batch creates
+    // the file.
     if (this.#file.exists) this.#load()
     else this.#active.clear()
   }
@@ -233,8 +241,8 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Brings everything applied so far to the disk.
-   * @returns the position that would now survive a power cut: that of the call or a later one.
+   * Writes everything applied so far to the disk.
+   * @returns the position that is now durable: the one at the time of the call, or a later one.
    * @throws if a batch fails or has failed.
    */
   async flush(): Promise<Position> {
@@ -260,12 +268,15 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  /** @returns `undefined` if LMDB has to be asked, `null` if the key was cleared. */
+  /**
+   * Looks up a key in the overlays. @returns `undefined` if LMDB must be read, `null` if an overlay was
+   * cleared.
+   */
   #overlaid(key: Key): OverlaidItem | null | undefined {
     return this.#active.items.get(key) ?? this.#overlaidBelow(key)
   }
 
-  /** Looks beneath the active overlay. */
+  /** Looks up a key in the sealed overlays only. */
   #overlaidBelow(key: Key): OverlaidItem | null | undefined {
     if (this.#active.cleared) return null
     for (const { overlay } of this.#sealed) {
@@ -276,7 +287,7 @@ export class LmdbStore implements DurableStore {
     return undefined
   }
 
-  /** Returns the overlays that count, newest first. */
+  /** Returns the visible overlays, newest first. */
   #layers(): readonly Overlay[] {
     return visibleLayers([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
   }
@@ -329,9 +340,9 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Keeps the present state until it is closed. The overlays are sealed, so that they change no more, and
-   * LMDB keeps what lies beneath for a read transaction. Meanwhile its file cannot reuse freed pages, and
-   * grows with every write.
+   * Opens a snapshot of the current state. The overlays are sealed, so that they no longer change, and a read
+   * transaction preserves the state in LMDB. Until the snapshot is closed, the file cannot reuse freed pages,
+   * and grows with every write.
    */
   snapshot(): StoreSnapshot {
     const applied = this.#applied
@@ -379,7 +390,7 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  /** Cuts a batch: everything that has changed so far, with its position. */
+  /** Seals the active overlay as a batch, with the current position, and starts a new overlay. */
   #seal(): void {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
@@ -420,7 +431,9 @@ export class LmdbStore implements DurableStore {
     this.#options.onFlushed?.(applied, memberEpoch)
   }
 
-  /** Reports a failure. The overlays stay, so that reads stay right. The process should leave its chains. */
+  /**
+   * Reports a failure. The overlays are kept, so that reads stay correct. The server should leave its chains.
+   */
   #fail(cause: unknown): void {
     const { path } = this.#options
     // LMDB reports an I/O error if the disk has room for only a part of a write.

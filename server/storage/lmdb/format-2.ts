@@ -14,9 +14,9 @@ import { writeChunks } from './writer-thread.ts'
 const ROWS_AT_ONCE = 1024
 
 /**
- * Converts the file in one transaction, so that it has one format or the other after any crash.
+ * Converts the file in one transaction, so that after a crash it is entirely in one format.
  *
- * @param putFormat - prepares the write that names the new format.
+ * @param putFormat - prepares the write that records the new format number.
  */
 export function convertFormat2(root: RootDatabase, putFormat: (writes: PreparedWrites) => void): void {
   const databases = DATABASES.map((name) => root.openDB<Uint8Array, Buffer>({ name, keyEncoding: 'binary' }))
@@ -33,7 +33,10 @@ export function convertFormat2(root: RootDatabase, putFormat: (writes: PreparedW
   })
 }
 
-/** Yields the rows that are longer than a segment. It meets no new marker: those lie behind it. */
+/**
+ * Yields the rows whose keys are longer than a segment. It never yields a marker that the conversion has
+ * added, because those sort before its position.
+ */
 function* longRows(database: BinaryDatabase): Generator<readonly [PhysicalKey, Buffer], void> {
   for (let start = ''; ; ) {
     const rows = [...database.getKeys({ start, limit: ROWS_AT_ONCE })]
@@ -43,7 +46,10 @@ function* longRows(database: BinaryDatabase): Generator<readonly [PhysicalKey, B
   }
 }
 
-/** The old value has version and expiry, then the length of the key, the key, and the client's value. */
+/**
+ * Converts one long item. The old value holds version and expiry, the length of the key, the key, and the
+ * client's value.
+ */
 function convertItem(row: PhysicalKey, old: Buffer, writes: PreparedWrites): void {
   const keyAt = STAMP_BYTES + 2
   const valueAt = keyAt + old.readUInt16LE(STAMP_BYTES)
@@ -54,7 +60,10 @@ function convertItem(row: PhysicalKey, old: Buffer, writes: PreparedWrites): voi
   old.copy(bytes, STAMP_BYTES, valueAt)
 }
 
-/** The old value is the key if that was cut. It is empty if only the time has made the row long. */
+/**
+ * Converts one long row of the expiry index. The old value is the whole key if the key was shortened, and is
+ * empty otherwise.
+ */
 function convertExpiry(row: PhysicalKey, old: Buffer, writes: PreparedWrites): void {
   const whole = old.length === 0 ? row : row.slice(0, ORDERED_NUMBER_BYTES) + old.toString('latin1')
   writes.remove('expiries', row)

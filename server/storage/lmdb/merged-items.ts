@@ -5,17 +5,17 @@ import type { Row } from './ordered-table.ts'
 import type { OverlaidItem, Overlay } from './overlay.ts'
 import { itemIn } from './stored-items.ts'
 
-/** Returns the overlays that count, newest first: none below one that was cleared. */
+/** Returns the visible overlays, newest first. A cleared overlay hides all older ones. */
 export function visibleLayers(overlays: readonly Overlay[]): readonly Overlay[] {
   const cleared = overlays.findIndex((overlay) => overlay.cleared)
   return cleared === -1 ? overlays : overlays.slice(0, cleared + 1)
 }
 
 /**
- * Scans overlays and what lies beneath them together. The newer source hides the older one.
+ * Scans the overlays and LMDB together. A newer version of a key hides an older one.
  *
- * @param layers - newest first.
- * @param stored - what lies beneath, from `scanStart` on; null: nothing there counts.
+ * @param layers - the overlays, newest first.
+ * @param stored - LMDB's rows from `scanStart` on, or null if a cleared overlay hides them.
  */
 export function scanLayers(
   layers: readonly Overlay[],
@@ -37,8 +37,8 @@ export function scanLayers(
 }
 
 /**
- * Yields the newest version of each key with the prefix, also of a deleted one. It ends at the first other
- * key, so that a scan does not walk through the deleted keys behind its range.
+ * Yields the newest version of each key with the prefix, including deletions. It stops at the first key
+ * without the prefix, so that a scan does not walk through deleted keys after its range.
  */
 function* newestVersions(
   layers: readonly Overlay[],
@@ -63,7 +63,7 @@ function* newestVersions(
       }
       const newest = overlaid ?? below
       if (newest !== null) yield [least, newest]
-      // The cursor moves only now, because that ends the incarnation of the row's value.
+      // Advance the cursor only now, because that overwrites the memory of the row's value.
       if (stored !== null && below?.key === least) below = nextOf(stored)
     }
   } finally {

@@ -23,15 +23,18 @@ export interface Row {
   readonly value: Buffer
 }
 
-/** The rows that follow one marker, or the rows of the table's own database. */
+/** One level in the tree of key segments: the rows under one marker, or the top-level rows of the table. */
 interface Level {
-  /** The segments before these rows. */
+  /** The key segments that lead to this level, concatenated. */
   readonly before: string
   /** The prefix of the rows in `tails`; empty for the table's own database. */
   readonly branch: string
 }
 
-/** This encoder lets a cursor hand out the library's own buffer. Otherwise it allocates one per value. */
+/**
+ * With this encoder, a cursor returns the library's own buffer. Otherwise it allocates a buffer for each
+ * value.
+ */
 const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
 
 export function openBinary(

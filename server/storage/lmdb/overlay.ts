@@ -4,17 +4,18 @@ import { asMillis, type Key, type Millis, type Seq, type SessionId } from '../..
 
 /** The newest version of a key since the last batch. It changes in place until its overlay is sealed. */
 export interface OverlaidItem {
-  /** `null`: deleted. */
+  /** The value, or null if the key was deleted. */
   value: Uint8Array | null
   version: Seq
   expiresAtWallMs: Millis
   /**
-   * Expiry of the version beneath this overlay; 0: none. Its entry in the index of expiries must be deleted.
+   * The expiry time of the version that this item replaces, or 0. Its row in the expiry index must be
+   * deleted.
    */
   readonly beneathExpiresAtWallMs: Millis
 }
 
-/** The facts about the store once the overlay is written. */
+/** The store's metadata after the overlay has been written. */
 export interface OverlayMeta extends StoreMeta {
   readonly keyCount: number
 }
@@ -35,12 +36,12 @@ export class Overlay {
   #cleared = false
   #touched = false
 
-  /** Whether all that lies beneath this overlay no longer counts. */
+  /** Whether the store was cleared in this overlay, which hides all older overlays and LMDB. */
   get cleared(): boolean {
     return this.#cleared
   }
 
-  /** Whether a batch must be written. */
+  /** Whether the overlay has changes that must be written. */
   get dirty(): boolean {
     return this.#touched
   }
@@ -58,7 +59,7 @@ export class Overlay {
     this.#touched = true
   }
 
-  /** Changes the item of `key`, which is `own`. */
+  /** Updates `own`, which is this overlay's item for `key`. */
   change(key: Key, own: OverlaidItem, to: Omit<OverlaidItem, 'beneathExpiresAtWallMs'>): void {
     this.#bytes += (to.value?.length ?? 0) - (own.value?.length ?? 0)
     const expires = to.value === null ? asMillis(0) : to.expiresAtWallMs
@@ -98,6 +99,6 @@ export class Overlay {
 export interface SealedOverlay {
   readonly overlay: Overlay
   readonly meta: OverlayMeta
-  /** The changed sessions as they were when it was sealed; `null`: ended. */
+  /** The changed sessions at the time of sealing. An expired session is null. */
   readonly sessions: ReadonlyMap<SessionId, SessionRecord | null>
 }

@@ -1,12 +1,12 @@
 /**
- * Keys as LMDB stores them. At its best page size for small values (4 KiB), LMDB takes keys of 1 to 1,978
- * bytes. Ours have 0 to 4,096, and an index puts a time before them.
+ * Maps our keys to LMDB's keys. With 4 KiB pages, the best size for small values, LMDB accepts keys of 1 to
+ * 1,978 bytes. Our keys have 0 to 4,096 bytes, and the expiry index puts a time before them.
  *
- * A first byte makes the empty key legal. A long key is cut into segments, which form a tree like the
- * directories of a path. Each segment but the last has a *marker* row, which sorts exactly where the keys
- * that go on after this segment belong. What follows a marker is in the database `tails`, behind a hash of
- * everything before it. So a key is found with one lookup, and keys are read in their order one at a time,
- * however many of them begin alike.
+ * A constant first byte makes the empty key legal. A long key is split into segments, which form a tree like
+ * the directories of a path. Each segment but the last has a *marker* row, which sorts exactly where the
+ * longer keys belong. The rest of the key is in the database `tails`, prefixed with a hash of the earlier
+ * segments. So a key is found with one lookup, and keys can be read in order one at a time, however many
+ * share a prefix.
  *
  *     items:  A              the key A, which has exactly one segment
  *     items:  A, 0           marker
@@ -29,13 +29,16 @@ export const isLong = (key: string) => key.length > SEGMENT_BYTES
 /** Returns the marker for the first segment of a long key. It is one byte longer than any segment. */
 export const markerOf = (key: string): string => `${key.slice(0, SEGMENT_BYTES)}\0`
 
-/** Keys that are used together often begin alike, and a comparison costs less than a hash. */
+/**
+ * Caches the last hash. Keys that are used together often share a prefix, and a comparison is cheaper than a
+ * hash.
+ */
 let lastHashed = { parent: '', segment: '', hash: '' }
 
 /**
- * Returns what the rows in `tails` begin with that follow a segment.
+ * Returns the *branch* of a segment: the prefix of the rows in `tails` that continue it.
  *
- * @param parent - the same for the segment before it. For a first segment, it is the name of the database.
+ * @param parent - the branch of the previous segment. For a first segment, it is the name of the database.
  */
 export function branchOf(parent: string, segment: string): string {
   if (lastHashed.segment !== segment || lastHashed.parent !== parent) {

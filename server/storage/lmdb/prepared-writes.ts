@@ -4,7 +4,7 @@ import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
 export const DATABASES = ['items', 'expiries', 'sessions', 'state', 'tails'] as const
 export type DatabaseName = (typeof DATABASES)[number]
 
-/** A row that stands for the long keys which go on after one segment (see `physical-keys.ts`). */
+/** A row that represents all long keys that continue after one segment (see `physical-keys.ts`). */
 export interface Marker {
   readonly database: DatabaseName
   readonly row: PhysicalKey
@@ -45,14 +45,15 @@ export class PreparedWrites {
     this.#add(DATABASES.indexOf(database), key, REMOVAL)
   }
 
-  /** Notes that a key behind this marker is put or removed. */
+  /** Records that a key under this marker is put or removed. */
   updateMarker(marker: Marker): void {
     this.#markers.set(marker.branch, marker)
   }
 
   /** Returns all writes in their order. No two chunks share memory, and no write spans two chunks. */
   end(): Uint8Array<ArrayBuffer>[] {
-    // A marker in `tails` counts as a row of the marker before it, so it is updated first.
+    // Update inner markers first, because an outer marker exists only if it has rows, and an inner marker is
+    // such a row.
     for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
       this.#add(DATABASES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
       PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#used - 1 - branch.length)

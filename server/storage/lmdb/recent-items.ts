@@ -1,17 +1,17 @@
 import type { Versioned } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
 
-/** All stores of this process share this bound. */
+/** The memory limit for the caches of all stores of this process together. */
 const BYTES_MAX = 32 * 1024 * 1024
 const ITEM_OVERHEAD_BYTES = 200
-/** A longer value takes more time to copy than to find. */
+/** Longer values are not cached: copying them takes more time than the lookup. */
 const VALUE_BYTES_MAX = 16 * 1024
 let stores = 0
 
 /**
- * Keeps items that were read from LMDB lately, because a search in LMDB with its copy costs five times as
- * much. There are two generations. When the younger one is full, the older one is forgotten. So items that
- * are read often stay, and nothing has to be sorted by age.
+ * Caches items that were recently read from LMDB, where a lookup and copy take five times as long. There are
+ * two generations. When the young one is full, the old one is dropped. So items that are read often stay, and
+ * nothing has to be sorted by age.
  */
 export class RecentItems {
   #young = new Map<Key, Versioned>()
@@ -52,7 +52,7 @@ export class RecentItems {
     this.#youngBytes = 0
   }
 
-  /** Leaves its share to the other stores. */
+  /** Empties the cache, and releases its share of the memory limit to the other stores. */
   close(): void {
     this.clear()
     stores--

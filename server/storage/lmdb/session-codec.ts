@@ -33,7 +33,7 @@ export function decodeSession(bytes: Uint8Array): SessionRecord {
       result: readWriteResult(reader),
     },
   }))
-  // Old sessions have no owner. They belong to the operators now.
+  // A session without an owner field belongs to the operators.
   const owner = reader.done ? OPERATORS : reader.text()
   reader.end()
   return { session, owner, lastSeq, origins }

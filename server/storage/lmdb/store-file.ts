@@ -20,15 +20,15 @@ import { runInWriter } from './writer-thread.ts'
 const FORMAT = 3
 const PAGE_BYTES = 4096
 /**
- * This is address space, not memory. The library maps more once the file outgrows it, but each doubling of
- * the file would leave the old map in place, and the resident size would count the same pages again.
+ * The size of the memory map, which uses address space and not memory. The library would grow a smaller map,
+ * but it keeps each old map, and the resident size would then count the same pages several times.
  */
 const MAP_BYTES = 64 * 1024 ** 3
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
 const ENCODED_AT_ONCE = { keys: 1024, bytes: 1024 * 1024 }
 const META_KEY = 'meta'
 const NEVER = asMillis(0)
-/** The names are LMDB's own. */
+/** The file names that LMDB uses. */
 const [DATA_FILE, LOCK_FILE] = ['data.mdb', 'lock.mdb']
 const hasContent = (file: string) => (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0
 const fileOptions = (path: string) =>
@@ -82,16 +82,16 @@ function metaIn(state: BinaryDatabase, path: string): StoredMeta | null {
 const putMeta = (meta: StoredMeta, writes: PreparedWrites): void =>
   writes.put('state', META_KEY, Buffer.from(JSON.stringify(meta)))
 
-/** The LMDB file of one store: items, expiries, client sessions, and the position that they stand for. */
+/** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
 export class StoreFile {
   readonly #path: string
   #opened: ReturnType<typeof openFile> | null = null
 
   /**
-   * Opens the file if there is one. Otherwise the first `write` creates it, in the writing thread: that takes
-   * several syncs, and clients of the server's other chains would wait for them.
+   * Opens the file if it exists. Otherwise the first `write` creates it, in the writer thread. Creating it
+   * takes several syncs, which would delay the clients of the server's other chains.
    *
-   * @param path - a directory of its own.
+   * @param path - a directory for this store alone.
    */
   constructor(path: string) {
     this.#path = path
@@ -100,7 +100,7 @@ export class StoreFile {
     if (hasContent(join(path, DATA_FILE))) this.#opened = openFile(path)
   }
 
-  /** Nothing may be read while the file does not exist. */
+  /** Whether the file exists. Nothing may be read until it does. */
   get exists(): boolean {
     return this.#opened !== null
   }
@@ -127,16 +127,16 @@ export class StoreFile {
     for (const { value } of this.#file.sessions.getRange({ start: '' })) yield decodeSession(value)
   }
 
-  /** Lets `items` be read as they are now, whatever is written meanwhile. The caller ends it with `done`. */
+  /** Begins a read transaction, which sees the items as they are now. The caller ends it with `done`. */
   beginReading(): Transaction {
     return this.#file.root.useReadTransaction()
   }
 
   /**
-   * Writes a batch in one transaction. When this resolves, reads see it, and it would survive a power cut.
+   * Writes a batch in one transaction. When this resolves, the batch is durable and visible to reads.
    *
-   * @param isUrgent - whether further batches wait. Otherwise it is encoded over several iterations, so that
-   * requests are answered meanwhile.
+   * @param isUrgent - whether further batches are waiting. If not, the batch is encoded over several
+   * iterations, so that requests are answered meanwhile.
    */
   async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
     await runInWriter(async () => {

@@ -7,12 +7,12 @@ import { OrderedTable, type Row, type Transaction } from './ordered-table.ts'
 import { ORDERED_NUMBER_BYTES, orderedNumber, readOrderedNumber } from './physical-keys.ts'
 import type { PreparedWrites } from './prepared-writes.ts'
 
-/** Version and expiry stand before the value. */
+/** The size of the version and the expiry time, which precede the value in a row. */
 export const STAMP_BYTES = 16
 
 /**
- * The clean versions that have reached LMDB. Reads are synchronous, and copy, because the next read reuses
- * LMDB's own memory. Writes take effect with the transaction that they are prepared for.
+ * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
+ * memory. Writes are only prepared here, and are applied with their transaction.
  */
 export class StoredItems {
   readonly #table: OrderedTable
@@ -71,7 +71,7 @@ export class StoredExpiries {
     OrderedTable.remove('expiries', orderedNumber(at) + key, writes)
   }
 
-  /** Yields the keys that are due at `wallMs`, in order, beginning at `from`. */
+  /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
   *until(wallMs: Millis, from: Due): Generator<Due, void> {
     for (const { key } of this.#table.from(orderedNumber(from.at) + from.key)) {
       const at = asMillis(readOrderedNumber(key))
@@ -113,7 +113,7 @@ function copyOf(bytes: Buffer, from: number): Uint8Array {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
     slabUsed = 0
   }
-  // A short loop beats the call into the engine.
+  // For a short value, a loop is faster than the native `copy`.
   if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) slab[slabUsed + i] = bytes[from + i] ?? 0
   else bytes.copy(slab, slabUsed, from, bytes.length)
   slabUsed += length

@@ -1,9 +1,9 @@
 /**
  * The thread that writes the batches of all stores of this process, one after another.
  *
- * The library has a writing thread of its own. But it takes a transaction in one synchronous call, during
- * which the server answers nobody, and its thread competes with the server for a core. This one takes a
- * transaction as a few buffers, and on Linux it has a lower priority than the threads that clients wait for.
+ * The library has a writer thread of its own. But handing it a transaction is one long synchronous call that
+ * blocks the server, and that thread competes with the server for a core. Our thread receives a transaction
+ * as a few buffers, and on Linux it has a lower priority than the threads that serve clients.
  */
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
@@ -32,11 +32,11 @@ interface WorkerData {
   readonly busy: Int32Array<SharedArrayBuffer>
 }
 
-/** An exiting process waits this long for a job, and is killed then. */
+/** An exiting process waits this long for the running job, and then kills itself. */
 const EXIT_MS = 10_000
 
 let worker: Worker | null = null
-/** Both threads share this number. It is 1 from the moment that a job is handed over until it has ended. */
+/** A flag in shared memory. It is 1 from when a job is sent to the thread until the job has finished. */
 const busy = new Int32Array(new SharedArrayBuffer(4))
 let lastJob: Promise<unknown> = Promise.resolve()
 let openJobs = 0
@@ -45,9 +45,9 @@ let openJobs = 0
 export const isStoreWriting = (): boolean => openJobs > 0
 
 /**
- * Prepares and runs a job when all earlier ones have ended. So the stores of many chains, whose timers end
- * together, do not all encode in one iteration. A write is one transaction, and would survive a power cut
- * when this resolves.
+ * Prepares and runs a job after all earlier jobs have finished. So the stores of many chains, whose timers
+ * fire together, do not all encode in one iteration. A write is one transaction, and is durable when this
+ * resolves.
  */
 export function runInWriter(prepare: () => Promise<Job>): Promise<void> {
   openJobs++
@@ -55,7 +55,7 @@ export function runInWriter(prepare: () => Promise<Job>): Promise<void> {
     .then(prepare)
     .then(handOver)
     .finally(() => openJobs--)
-  lastJob = done.catch(() => {}) // its caller hears of it
+  lastJob = done.catch(() => {}) // the caller gets the error through `done`
   return done
 }
 
@@ -72,7 +72,7 @@ async function handOver(job: Job): Promise<void> {
 function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
   const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os')`
-  // It is started from the text of a function, so that no file has to be found beside a bundle.
+  // Start the thread from a function's source text, so that a bundle needs no separate worker file.
   const source = `(${serveJobs})(${parts}, ${writeChunks})`
   const workerData: WorkerData = { names: DATABASES, busy }
   process.on('exit', awaitJob)
@@ -82,7 +82,10 @@ function startWorker(): Worker {
   })
 }
 
-/** Lets the thread end its job, because the library does not support an exit in the middle of one. */
+/**
+ * Waits at exit for the running job, because the library does not support an exit in the middle of a
+ * transaction.
+ */
 function awaitJob(): void {
   if (Atomics.wait(busy, 0, 1, EXIT_MS) === 'timed-out') process.kill(process.pid, 'SIGKILL')
 }
@@ -133,7 +136,8 @@ function serveJobs(
   const { names, busy }: WorkerData = threads.workerData
   const files = new Map<string, { root: Lmdb.RootDatabase; databases: Database[] }>()
   try {
-    // Elsewhere, this would change the whole process. Five steps still leave it a quarter of a busy core.
+    // On other systems this would change the priority of the whole process. A nice value of +5 still leaves
+    // the thread a quarter of a busy core.
     if (os.platform() === 'linux') os.setPriority(Math.min(os.getPriority() + 5, 19))
   } catch {
     // A sandbox may forbid it.
