@@ -35,7 +35,7 @@ describe('a load on the store', () => {
     expect(await ask(target, { type: 'scan', key: 'user5', limit: 3 })).toEqual([null])
     const scans = heard.filter(({ command }) => command.type === 'scan')
     expect(scans.map(({ chain }) => chain).sort()).toEqual(['c0', 'c1'])
-    expect(scans[0]?.command).toEqual({ type: 'scan', prefix: '', after: 'user4\xff', limit: 3 })
+    expect(scans[0]?.command).toEqual({ type: 'scan', prefix: '', after: 'user4\xff', limit: 3, lastMove: 0 })
   })
 
   test('what a server refuses is an error', async () => {
