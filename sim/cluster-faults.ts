@@ -7,8 +7,8 @@ import { OtherCluster } from './other-cluster.ts'
 export type FaultTarget = ReturnType<typeof faultTargetOf>
 
 /**
- * Everything that the nemesis can see of a cluster, and what it can do to it besides faults of single
- * processes, disks and links.
+ * The cluster as the nemesis (the fault injector) sees it: its state, and the actions on it other than faults
+ * of single processes, disks and links.
  */
 export function faultTargetOf(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
@@ -35,8 +35,7 @@ export function faultTargetOf(cluster: SimCluster) {
     process: (name: string) => cluster.process(name),
     disk: (name: string) => server(name)?.disk ?? coordinator(name)?.disk ?? null,
     /**
-     * Begins the next incarnation of a process that is down. One that refuses its log stays down; that is no
-     * bug.
+     * Restarts a process that is down. A process that rejects its damaged log stays down, which is not a bug.
      */
     start: (name: string) => cluster.start(name),
     /** Flips bits in a log of a process that is down. */
@@ -50,9 +49,12 @@ export function faultTargetOf(cluster: SimCluster) {
       coordinator(name)?.wipe()
       cluster.observer.wiped(name)
     },
-    /** Makes the network between coordinators harsh. Null: an ordinary network. */
+    /**
+     * Makes the network between coordinators lose, duplicate and delay messages. Null restores the normal
+     * network.
+     */
     harshRaft: (model: HarshModel | null) => cluster.harsh.set(model),
-    /** Starts another server, empty. @returns its name; null where there are enough. */
+    /** Starts an additional, empty server. @returns its name, or null if the maximum is reached. */
     addServer: (): string | null => {
       if (cluster.servers.length >= cluster.shape.serversMax) return null
       const added = cluster.addServer()
@@ -62,13 +64,13 @@ export function faultTargetOf(cluster: SimCluster) {
     ...ordersOf(cluster),
     override: (chain: string) => override(cluster, chain),
     copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
-    /** Data servers reach another cluster at the addresses of our coordinators, or reach ours again. */
+    /** Routes the coordinators' addresses to a different cluster, or back to ours, for the data servers. */
     giveAddressesAway: (away: boolean): void => {
       if (!away) return other?.giveAddressesBack()
       other ??= new OtherCluster(cluster)
       other.takeAddresses()
     },
-    /** A client sends so many requests at once. */
+    /** Makes a client send a burst of requests at once. */
     burst: (name: string, requests: number) => {
       const index = cluster.clients.findIndex(({ process }) => process.name === name)
       cluster.workloads[index]?.burst(requests)
@@ -78,23 +80,23 @@ export function faultTargetOf(cluster: SimCluster) {
   }
 }
 
-/** The orders that the nemesis gives in the role of an operator. */
+/** The operator commands that the nemesis can issue. */
 function ordersOf(cluster: SimCluster) {
   let drains = 0
   let wanted = cluster.shape.replicationFactor
   return {
-    /** Orders a server to be drained. Every other order does not wait for a replacement. */
+    /** Drains a server. Every second drain starts at once, without waiting for a replacement. */
     drain: (name: string) => cluster.operator.drain(name, drains++ % 2 === 0 ? 'at-once' : 'once-replaced'),
     undrain: (name: string) => cluster.operator.undrain(name),
-    /** Changes how many members each chain is to have; null: as many as in the beginning. */
+    /** Sets the replication factor of all chains. Null restores the initial value. */
     scale: (replicas: number | null) => {
       const next = replicas ?? cluster.shape.replicationFactor
       if (next !== wanted) cluster.operator.scale(next)
       wanted = next
     },
     /**
-     * Orders slots to be moved to a chain, among them some that clients use now. @returns takes the order
-     * back.
+     * Orders slots to be moved to a chain, including some in active use. @returns a function that cancels the
+     * order.
      */
     moveSlots: ({ to, from, share }: { to: string; from: number; share: number }): (() => void) => {
       const used = cluster.groups.inUse.map(({ counter }) => slotOf(counter))
@@ -103,7 +105,7 @@ function ordersOf(cluster: SimCluster) {
       const last = Math.min(SLOT_COUNT - 1, Math.ceil(middle + (share * SLOT_COUNT) / 2))
       return cluster.operator.moveSlots(presentChain(cluster, to), [[first, last]])
     },
-    /** Orders that the cluster has so many chains, each with its share of the slots. */
+    /** Sets the number of chains. Each chain gets an equal share of the slots. */
     scaleChains: (count: number) => cluster.operator.scaleChains(count),
     /** Orders that a server becomes the head of a chain. */
     moveHead: (chain: string, name: string) => cluster.operator.moveHead(chain, name),
@@ -114,10 +116,9 @@ function ordersOf(cluster: SimCluster) {
 }
 
 /**
- * Copies the disks of all coordinators, or takes empty ones for the copy.
+ * Backs up the disks of all coordinators. With `nothing`, the backup is empty.
  *
- * @returns what an operator does while all coordinators are down: the copies replace their disks, and their
- * tree is repaired.
+ * @returns a function that restores the backup and repairs the tree. Call it while all coordinators are down.
  */
 function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing'): () => void {
   const copies = what === 'nothing' ? [] : cluster.coordinators.map((one) => one.copy())
@@ -139,8 +140,8 @@ function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig |
 }
 
 /**
- * Resets a chain: of the servers that are up, the one with the newest data seeds it. The order is refused, as
- * by the manager, while a member is alive.
+ * Resets a chain, and seeds it from the running server with the newest data. Like the real manager, it
+ * refuses while a member is alive.
  */
 function override(cluster: SimCluster, chain: string): boolean {
   const config = cluster.observer.tree.config(chain)
@@ -163,7 +164,8 @@ function override(cluster: SimCluster, chain: string): boolean {
 }
 
 /**
- * A plan names the chains of the beginning. If one of them has been removed, the newest chain stands for it.
+ * Resolves a chain name from a fault plan, which knows only the initial chains. A removed chain is replaced
+ * by the newest one.
  */
 export const presentChain = (
   cluster: { readonly chains: readonly string[]; config(chain: string): ChainConfig | null },

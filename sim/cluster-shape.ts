@@ -16,28 +16,28 @@ export interface ClusterShape {
   readonly durability: Durability
   readonly replication: Replication
   readonly sessionTimeoutMs: number
-  /** Whether data servers follow the session timeout of the cluster. Default: they do not. */
+  /** Whether data servers adopt the cluster's session timeout instead of their own. Default: false. */
   readonly followsTimeout?: boolean
-  /** A client rests between an answer and its next request: from, to. */
+  /** Range of a client's pause between an answer and its next request. */
   readonly thinkMs: readonly [number, number]
   /** Share of the clients that have no session: their writes may end with an unknown outcome. */
   readonly plainClients: number
   /** Number of clients that also pipeline writes. Their writes carry an identity. */
   readonly pipeliningClients: number
-  /** Share of the clients that answer reads by themselves for which they have a delegation. */
+  /** Share of the clients that serve reads from their cache while they hold a delegation. */
   readonly cachingClients: number
   /**
-   * Whether clients that cache have the cluster's secret. A mere user gets no delegation for a while after a
-   * lost recall, which hides what its client would do with one.
+   * Whether caching clients have the cluster's secret. After a lost recall, a client without it gets no
+   * delegations for a while, which would hide bugs in their use.
    */
   readonly trustedCaches: boolean
-  /** How long a delegation lasts. A longer one shows more often what happens while it lasts. */
+  /** How long a delegation lasts. A longer time lets more faults happen during a delegation. */
   readonly delegationMs: number
-  /** Share of the requests to return a delegation that a client never hears. */
+  /** Share of the delegation recalls that never reach the client. */
   readonly lostRecalls: number
-  /** Share of the writes that another client reads while they are on their way. */
+  /** Share of the writes whose key another client reads while they are in flight. */
   readonly echoShare: number
-  /** Share of the operations that have a time, a number or a size at one of its bounds. */
+  /** Share of the operations that use a boundary value for a time, a number or a size. */
   readonly edgeShare: number
   /** True: some keys hold hashes. */
   readonly hashes: boolean
@@ -46,22 +46,19 @@ export interface ClusterShape {
   /** A coordinator takes a snapshot after this many entries. */
   readonly snapshotEntries: number
   /**
-   * A replica keeps committed entries up to this size for those who lack them. More means fewer snapshots.
+   * A replica keeps this many bytes of committed entries for replicas that lag. More means fewer snapshots.
    */
   readonly retainedBytesMax: number
   /**
-   * An iteration of a process gathers what arrives within this time, in microseconds. 0: each event is an
-   * iteration of its own.
+   * One event-loop iteration handles all events that arrive within this many microseconds. With 0, each event
+   * is a separate iteration.
    */
   readonly iterationUs: number
-  /**
-   * Everything that comes at intervals is this many times slower than usual: ticks, heartbeats, retries and
-   * timeouts.
-   */
+  /** Slows all periodic work down by this factor: ticks, heartbeats, retries and timeouts. */
   readonly pace: number
   /** Whether data servers tick less often while they have nothing to do, as real ones do. */
   readonly rests: boolean
-  /** Clients of the coordinators' tree, and how long they rest between two operations: from, to. */
+  /** Number of clients of the coordinators' tree, and the range of their pause between two operations. */
   readonly znodeClients: number
   readonly znodeThinkMs: readonly [number, number]
 }

@@ -42,44 +42,43 @@ import { ZnodeRun, ZnodeWorkload } from './znode-client/znode-workload.ts'
 const TICK_MS = 50
 const ZOOKEEPER_TICK_MS = 500
 const MANAGER_ROUND_MS = 250
-/** Chains are removed early, so that some clients come too late with their requests. */
+/** A short time, so that some requests arrive after their chain has been removed. */
 const LINGER_MS = 300
 /**
- * A quorum cuts its log where the store is on the disk. That happens often here, so that members lack entries
- * that are gone.
+ * The quorum protocol truncates its log whenever the store is flushed to disk. A short delay makes that
+ * frequent, so that members often need entries that are already deleted.
  */
 const QUORUM_BATCH_MS = 500
-/** Pipelines fill a session this small, so that the head answers OVERLOADED. */
+/** A limit so low that pipelined writes fill the session, and the head answers OVERLOADED. */
 const SESSION_RESULTS_FEW = 16
 
 interface SimClusterOptions {
   readonly rng: Rng
-  /** Default: `SMALL_CLUSTER`, also for what is not named. */
+  /** Missing fields default to those of `SMALL_CLUSTER`. */
   readonly shape?: Partial<ClusterShape>
   /** Default: `CALM`. */
   readonly environment?: Environment
   readonly trace?: Trace
   /**
-   * False: clocks may drift by more than leases allow, so that nothing is promised of them. Default: true.
+   * If false, clocks may drift by more than leases allow, so lease guarantees do not apply. Default: true.
    */
   readonly leasesHold?: boolean
-  /**
-   * False: slots move, so a client's weak reads of a key may go to chains with other positions. Default:
-   * true.
-   */
+  /** If false, slots move, so weak reads of one key may go to chains with unrelated seqs. Default: true. */
   readonly slotsStay?: boolean
-  /** Replaces the hosts of the shape's `replication`: for mutants of them. */
+  /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
   readonly makeHost?: MakeSimHost
-  /** Makes further parts of each data server. Their programs replace those of the native clients. */
+  /**
+   * Creates an extension for each data server. The extension's programs replace those of the native clients.
+   */
   readonly extend?: (site: SimSite) => ServerExtension
   /**
-   * Is told each broken promise that the observer sees, and nothing stops: for runs that are made to show
-   * one.
+   * If given, receives each violation that the observer finds, and the run continues. For runs that are meant
+   * to demonstrate a violation.
    */
   readonly onFailure?: (failure: SimulationFailure) => void
 }
 
-/** The checks of each protocol's own invariants. Null: the observer of chains makes them. */
+/** The invariant checker of each replication protocol. Null means that the chain observer does the checks. */
 const GROUPS: Record<
   Replication,
   (new (...args: ConstructorParameters<typeof CopyGroups>) => CopyGroups) | null
@@ -106,7 +105,7 @@ const GROUPS: Record<
 export class SimCluster extends World {
   readonly shape: ClusterShape
   readonly observer: Observer
-  /** Null where the copies are a chain's. */
+  /** The checker for protocols other than chain replication. Null for chains. */
   readonly copies: CopyGroups | null
   readonly coordinators: readonly SimCoordinator[]
   readonly managers = new Map<string, SimManager>()
@@ -124,18 +123,18 @@ export class SimCluster extends World {
   readonly harsh = new HarshSwitch()
   readonly view: ClusterView
   readonly diskModel: DiskModel
-  /** The first one that was seen. */
+  /** The first failure that was detected. */
   failure: SimulationFailure | null = null
-  /** A manager gives this id to the cluster that it founds where there is none. */
+  /** The id that a manager uses when it has to create the cluster. */
   clusterId = CLUSTER_ID
   readonly #options: SimClusterOptions
-  /** Weak reads are checked by it. */
+  /** The committed history, against which weak reads are checked. */
   readonly #committed = new CommittedHistory((chain, seq) =>
     (this.copies ?? this.observer.chains).committed(chain).at(seq),
   )
   /**
-   * Time between the arrival of an entry at the first server and the moment when the last one hears that it
-   * is committed, in ms.
+   * How long an entry stays dirty, in ms: from its arrival at the first server until the last server learns
+   * of its commit.
    */
   readonly #dirtyMs: readonly [number, number]
 
@@ -168,9 +167,9 @@ export class SimCluster extends World {
     this.operator = new SimOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
   }
 
-  // Who belongs to it.
+  // Chains and processes.
 
-  /** The chains of the beginning and those that were added, as far as they have not been removed. */
+  /** All current chains: the initial and the added ones, without the removed ones. */
   get chains(): ChainId[] {
     const { tree } = this.observer
     const all = new Set([...chainIds(this.shape.chains), ...tree.chains])
@@ -183,7 +182,7 @@ export class SimCluster extends World {
 
   get options(): Omit<ClusterOptions, 'clusterId'> {
     const { chains, replicationFactor, durability, replication, sessionTimeoutMs } = this.shape
-    // Where there are no servers, one chain waits for them for ever.
+    // Even a cluster without servers has one chain, which never forms.
     return { chainCount: Math.max(1, chains), replicationFactor, durability, replication, sessionTimeoutMs }
   }
 
@@ -216,7 +215,7 @@ export class SimCluster extends World {
     })
   }
 
-  /** Another data server, on an empty disk. It does not run yet. */
+  /** Adds a data server with an empty disk, but does not start it. */
   addServer(): SimDataServer {
     const { retainedBytesMax, pace, sessionTimeoutMs, durability, replication } = this.shape
     const { codec } = this.shape
@@ -319,7 +318,7 @@ export class SimCluster extends World {
     })
   }
 
-  // Lives.
+  // Starting processes.
 
   /** Starts everything but the clients. */
   boot(): void {
@@ -334,8 +333,9 @@ export class SimCluster extends World {
   }
 
   /**
-   * Starts everything, the clients as soon as all chains are whole. @returns whether they became whole within
-   * a virtual minute.
+   * Starts the cluster, and then the clients once all chains are complete.
+   *
+   * @returns whether the chains became complete within a virtual minute.
    */
   async begin(): Promise<boolean> {
     this.boot()
@@ -381,19 +381,17 @@ export class SimCluster extends World {
     process.onCrash(() => this.managers.delete(process.name))
   }
 
-  // What is seen.
+  // Observing the cluster.
 
   /**
-   * A chain's configuration as the coordinators have committed it; a quorum's as its members say it, leader
-   * first.
+   * A chain's configuration as committed by the coordinators. For the quorum protocol, the configuration that
+   * the members report, leader first.
    */
   config(chain: string): ChainConfig | null {
     return this.copies?.config(asChainId(chain)) ?? this.observer.tree.config(chain)
   }
 
-  /**
-   * Whether each chain has as many members as it should have, all of them serving, and nothing is under way.
-   */
+  /** Whether each chain has the wanted number of members, all of them serve, and no change is in progress. */
   get isWhole(): boolean {
     const wanted = Math.min(this.shape.replicationFactor, this.servers.length)
     return this.chains.every((chain) => {
@@ -408,15 +406,16 @@ export class SimCluster extends World {
     const { tree } = this.observer
     const { options } = tree
     const orders = tree.tree.nodes.get(PATHS.slotOrders)?.children.size ?? 0
-    // After a recovery, the options may want only chains that have been removed. The others stay then.
+    // After a recovery, the options may list only chains that were already removed. The other chains then
+    // stay.
     const wanted = this.chains.filter((chain) => options === null || isWanted(options, chain)).length
     const isMoving = this.chains.some((chain) => tree.config(chain)?.moving !== undefined)
     return orders === 0 && !isMoving && (wanted === 0 || wanted === this.chains.length)
   }
 
   /**
-   * Looks on inside an iteration of this process: a broken promise ends it, unless such promises are only
-   * told.
+   * Runs an observer check inside an iteration of this process. A violation aborts the iteration, unless
+   * `onFailure` is set.
    */
   #see(process: SimProcess, look: () => void): void {
     if (this.#options.onFailure === undefined) look()
@@ -453,7 +452,7 @@ export class SimCluster extends World {
     this.fail(kindOf(error), `${process.name}: ${what}`, error instanceof Error ? callsOf(error) : '')
   }
 
-  /** The first failure is the one that counts. */
+  /** Records a failure. Only the first one is kept. */
   fail(kind: SimulationFailure['kind'], what: string, details = ''): void {
     const { nowUs } = this.scheduler
     const failure = { kind, what, details, atSeconds: nowUs / 1e6, verdict: null }
@@ -474,7 +473,7 @@ function kindOf(error: unknown): SimulationFailure['kind'] {
   return error instanceof WeakReadViolation ? 'history' : 'bug'
 }
 
-/** The calls that led to an error, without its message, which a stack repeats. */
+/** Returns the stack trace of an error, without the message at its top. */
 function callsOf({ stack = '' }: Error): string {
   const start = stack.search(/^ {4}at /m)
   return start === -1 ? '' : stack.slice(start)

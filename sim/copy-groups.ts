@@ -8,19 +8,19 @@ import { CommittedLog } from './observer/committed-log.ts'
 import { must } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** Makes what keeps the copies alike, for one incarnation of a process. */
+/** Creates the host of a replication protocol for one incarnation of a process. */
 export type MakeSimHost = (process: SimProcess) => MakeHost
 
 /**
- * The groups of a cluster where something else than a chain keeps the copies alike. It describes
- * them. It checks that all copies make the same of the same log, and that nothing takes effect
- * twice.
+ * Observes the replica groups of a cluster that runs a protocol other than chain replication. It reports
+ * their configurations. It checks that all replicas apply the same log with the same results, and that no
+ * write takes effect twice.
  */
 export abstract class CopyGroups {
   /** All servers of the cluster, also those that are added later. */
   protected readonly servers: readonly SimDataServer[]
   protected readonly logs: ReadonlyMap<ChainId, CommittedLog>
-  /** The promise that is broken where two copies differ. */
+  /** The invariant that is violated if two replicas differ. */
   protected abstract readonly sameness: InvariantName
 
   constructor(servers: readonly SimDataServer[], chains: readonly ChainId[]) {
@@ -35,7 +35,7 @@ export abstract class CopyGroups {
     return log
   }
 
-  /** A copy applies an entry, perhaps not for the first time. */
+  /** Called when a replica applies an entry. The replica may have applied the same entry before. */
   readonly onCommitted = (server: SimDataServer, chain: ChainId, entry: Entry): void => {
     const log = this.committed(chain)
     if (entry.seq === log.last + 1) {
@@ -51,24 +51,22 @@ export abstract class CopyGroups {
     )
   }
 
-  /** Called when the first copy commits an entry. */
+  /** Called when an entry is committed for the first time, by any replica. */
   protected checkNext(_server: SimDataServer, _chain: ChainId, _entry: Entry): void {}
 
   /** Called after each event of a process. Names of other processes are ignored. */
   look(_name: string): void {}
 
-  /** Looks at everything once more, which is slow. */
+  /** Checks the whole state again, which is slow. */
   abstract check(): void
 
-  /**
-   * The configuration as the members see it; null where the one counts that the coordinators have committed.
-   */
+  /** The configuration as the members see it, or null to use the one that the coordinators have committed. */
   config(_chain: ChainId): ChainConfig | null {
     return null
   }
 
   /**
-   * Whether all members serve, and nothing is under way.
+   * Whether all members serve, and no change is in progress.
    *
    * @param formed - the configuration that the coordinators have committed.
    */
@@ -85,7 +83,9 @@ export abstract class CopyGroups {
   protected abstract describeCopy(server: SimDataServer, chain: ChainId): string | null
 }
 
-/** Whether a configuration has as many members as wanted, all of them serve, and nothing is under way. */
+/**
+ * Whether a configuration has the wanted number of members, all of them serve, and no change is in progress.
+ */
 export function isFormed(
   config: ChainConfig | null,
   wanted: number,

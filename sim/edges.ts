@@ -1,5 +1,5 @@
 /**
- * Bounds of request fields, taken from the one place that states them. Tests and workloads draw from here.
+ * The boundary values of request fields, derived from the protocol's limits. Tests and workloads use them.
  */
 import {
   COMMAND_KEY_BYTES_MAX,
@@ -22,7 +22,7 @@ const upTo = (greatest: number, least = 0): Edges => ({ least, greatest, beyond:
 export const EDGES = {
   keyBytes: upTo(KEY_BYTES_MAX, 1),
   valueBytes: upTo(VALUE_BYTES_MAX),
-  /** The number of short keys. */
+  /** How many short keys fit into one command. */
   keysPerCommand: upTo(COMMAND_KEY_BYTES_MAX / COUNTED_KEY_BYTES_MIN, 1),
   /** Time at which a key expires. A later time than the greatest is replaced by the greatest. */
   expiresAtMs: { ...upTo(MILLIS_MAX, 1), beyond: 2 ** 60 },

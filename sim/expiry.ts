@@ -1,4 +1,4 @@
-/** The part of a run in which keys expire, while the faults set the servers' clocks apart. */
+/** Tests key expiry during a run, while faults skew the servers' clocks. */
 
 import { asMillis } from '../protocol/ids.ts'
 import { hasFixedMembers } from '../protocol/replication.ts'
@@ -8,12 +8,12 @@ import type { SimCluster } from './cluster.ts'
 import { type FaultPlan, promisesOf } from './faults/plan.ts'
 import { mustSoon } from './finish.ts'
 
-/** Keys expire in this share of the runs. The others let chains fall idle. */
+/** Share of the runs in which keys expire. The other runs leave this out, so that chains can become idle. */
 const SHARE_OF_RUNS = 0.5
 const CLIENT_TICK_MS = 50
 const DELETED_WITHIN_S = 30
 
-/** Starts one more client, which no fault is aimed at. Returns null in a run without it. */
+/** Starts the client with expiring keys. No fault targets it. Returns null in a run without expiry. */
 export function startExpiringKeys(cluster: SimCluster, plan: FaultPlan): ExpiringKeys | null {
   const { leasesHold, writesStay } = promisesOf(plan)
   const rng = cluster.clients[0]?.process.rng.fork('expiring keys')
@@ -39,7 +39,7 @@ export function startExpiringKeys(cluster: SimCluster, plan: FaultPlan): Expirin
   return keys
 }
 
-/** Every key that has expired by all clocks must be deleted soon, also if nobody reads it. */
+/** Checks that a key which has expired on all clocks is deleted soon, even if no client reads it. */
 export async function finishExpiry(cluster: SimCluster): Promise<void> {
   const wallMs = asMillis(Math.min(...cluster.servers.map(({ process }) => process.wallMs())))
   const copies = () =>

@@ -1,12 +1,11 @@
 /**
- * The operations of each model and their answers. These schemas are the types, and they check the
- * histories that are read.
+ * Schemas for the operations and answers of each model. They define the types, and validate history files.
  */
 import * as v from 'valibot'
 import { count, type Parsed, type Schema } from '../../protocol/json.ts'
 import { flag, text, textOrNumber, whole } from '../fields.ts'
 
-// One register.
+// The operations on a single register.
 
 export const registerInput = v.variant('f', [
   v.object({ f: v.literal('read') }),
@@ -28,7 +27,7 @@ export const REGISTER_ANSWERS: Readonly<Record<RegisterInput['f'], Schema<Regist
   cas: v.object({ matched: flag }),
 }
 
-// A store with keys.
+// The key-value store.
 
 /**
  * A value with the seq of the entry that wrote it. In a history without versions, `version` is absent
@@ -38,7 +37,7 @@ const versioned = v.object({ value: text, version: v.exactOptional(count) })
 export type KvVersioned = Parsed<typeof versioned>
 const found = v.nullable(versioned)
 
-/** Condition of a write. `value: null`: the key must be absent. */
+/** The condition of a conditional write. `value: null` means that the key must be absent. */
 export type KvExpect = { readonly version: number } | { readonly value: string | null }
 const byVersion = v.object({ version: count })
 const byValue = v.object({ value: v.nullable(text) })
@@ -65,17 +64,17 @@ export const kvInput = v.variant('f', [
 ])
 export type KvInput = Parsed<typeof kvInput>
 
-/** An answer. Each operation has fields of its own, and each write may tell its version. */
+/** An answer. Each kind of operation uses its own fields, and any write may report its version. */
 export interface KvOutput {
   /** The value that a get has found. */
   readonly found?: KvVersioned | null
   /** The values that a multi-get has found. */
   readonly values?: readonly (KvVersioned | null)[]
-  /** The version of a write. After a delete, 0 means that nothing was there. */
+  /** The version of a write. For a delete, 0 means that the key did not exist. */
   readonly version?: number
   /** The result of an increment. */
   readonly number?: number
-  /** Whether the condition of a cas held, and what was there where it did not. */
+  /** Whether the condition of a compare-and-set held and, if it did not, the key's current value. */
   readonly matched?: boolean
   readonly current?: KvVersioned | null
   /** Whether the comparisons of a txn held, and what it has read. */
@@ -101,7 +100,7 @@ const path = v.message(v.pipe(text, v.startsWith('/')), 'a path: it begins with 
 
 export const znodeInput = v.variant('f', [
   v.object({ f: v.literal('create'), path, data: text, sequential: v.exactOptional(flag) }),
-  // `version: -1`: any.
+  // `version: -1` matches any version.
   v.object({ f: v.literal('set'), path, data: text, version: whole }),
   v.object({ f: v.literal('remove'), path, version: whole }),
   v.object({ f: v.literal('read'), path }),
@@ -111,11 +110,11 @@ export const znodeInput = v.variant('f', [
 export type ZnodeInput = Parsed<typeof znodeInput>
 
 export interface ZnodeOutput {
-  /** The zxid that the reply named. */
+  /** The zxid in the reply. */
   readonly zxid: number
   /** `NO_NODE`, `NODE_EXISTS`, `BAD_VERSION` or `NOT_EMPTY`; null where the operation succeeded. */
   readonly error: string | null
-  /** After a create, the path that was made. */
+  /** For a create, the path that was created. */
   readonly path?: string
   /** After a set, the new version; after a read, the version. */
   readonly version?: number
@@ -126,7 +125,7 @@ export interface ZnodeOutput {
 const reply = v.object({ zxid: count, error: v.nullable(text) })
 const succeeded = v.object({ error: v.null() })
 
-/** An answer has the fields of its operation where that succeeded. */
+/** Builds the schema of an answer. It has the operation's own fields only if the operation succeeded. */
 function answer(fields: v.ObjectEntries): Schema<ZnodeOutput> {
   const success = v.intersect([reply, v.object(fields)])
   return v.lazy((data) => (v.is(succeeded, data) ? success : reply))

@@ -12,11 +12,9 @@ import { checkZnodes } from './znodes/check-znodes.ts'
 
 interface CheckOptions {
   readonly model: ModelName
-  /**
-   * Checks independent keys one by one. Default: true. Without it the answer is the same and takes longer.
-   */
+  /** Checks independent keys separately, which is faster and gives the same result. Default: true. */
   readonly partition?: boolean
-  /** Content of a register, or of each key, before the first operation. Default: null, nothing. */
+  /** Value of a register, or of each key, before the first operation. Default: null, which means absent. */
   readonly initial?: string | null
   readonly limits?: CheckLimits
 }
@@ -72,7 +70,7 @@ const FIRST_BUDGET = 4096
 /** The search for an order of one part. It is interleaved with the searches for the others. */
 class Trial {
   readonly part: Part
-  /** Null: the search has not ended. */
+  /** The result, or null while the search is unfinished. */
   found: SearchResult | null = null
   readonly #model: Model
   readonly #initial: string | null
@@ -114,10 +112,10 @@ class Trial {
   }
 }
 
-/** Effort for one try to make a wrong history smaller. A try that takes more leaves the history as it was. */
+/** Search limit for one attempt to shrink a failing history. An attempt that exceeds it is discarded. */
 const TRY_CONFIGURATIONS_MAX = 20_000
 const TRY_CACHE_BYTES_MAX = 64 * 1024 ** 2
-/** Effort for all of these tries together. */
+/** Search limit for all attempts to shrink a history together. */
 const SHRINK_CONFIGURATIONS_MAX = 2_000_000
 
 function explain(
@@ -136,7 +134,8 @@ function explain(
     spent += found.configurations
     return found.outcome === 'not-linearizable'
   }
-  // Independent keys are checked together only on request. One of them is enough for the explanation.
+  // The part may hold several independent keys, if partitioning is off. One failing key is enough to explain
+  // the failure.
   const culprit = model.partition(part.operations).find(({ operations }) => fails(operations))
   const smallest = shrink(culprit?.operations ?? part.operations, fails)
   return { reason: reasonOf(part.operations, smallest, initial), smallest }

@@ -4,11 +4,12 @@ const ARENA_START = 1 << 13
 const FILL_MAX = 0.6
 
 /**
- * A set of keys, each of a few 32-bit words, in two arrays, so that many millions of keys need no objects.
+ * A hash set of keys, each a few 32-bit words long. It is stored in two typed arrays, so that millions of
+ * keys need no objects.
  */
 export class ConfigurationCache {
   #count = 0
-  /** Position of a key in the arena plus one; 0: free. */
+  /** The hash table. Each slot holds a key's position in the arena plus one, or 0 if it is free. */
   #table = new Uint32Array(TABLE_START)
   /** The hash, the number of words, and the words of each key. */
   #arena = new Uint32Array(ARENA_START)
@@ -18,7 +19,7 @@ export class ConfigurationCache {
     return this.#table.byteLength + this.#arena.byteLength
   }
 
-  /** Adds the first `length` words of `key`. @returns false where the set had them. */
+  /** Adds the first `length` words of `key`. @returns false if that key was already in the set. */
   add(hash: number, key: Uint32Array, length: number): boolean {
     const mask = this.#table.length - 1
     let slot = hash & mask

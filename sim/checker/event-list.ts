@@ -7,19 +7,17 @@ import type { Operation } from './operations.ts'
 export interface Plan {
   readonly operations: readonly Operation[]
   readonly completedCount: number
-  /** Call and return of each operation (0: none). */
+  /** The event numbers of each operation's call and return. 0 means that there is no such event. */
   readonly calls: Int32Array
   readonly returns: Int32Array
-  /** The operation of each event. A return has `-1 - operation`. */
+  /** The operation of each event. A return event is stored as `-1 - operation`. */
   readonly events: Int32Array
   /**
-   * An operation of the same process that ended at the very moment of this one's call, and so comes before
-   * it; -1: none.
+   * For each operation, the operation of the same process that returned at the very moment of its call and
+   * must therefore come first, or -1.
    */
   readonly predecessors: Int32Array
-  /**
-   * An earlier open operation with the same input as this one, which may as well take effect first; -1: none.
-   */
+  /** For each open operation, an earlier open one with the same input, which can take effect first, or -1. */
   readonly twins: Int32Array
 }
 
@@ -30,8 +28,8 @@ interface TimedEvent {
 }
 
 /**
- * Events of the same moment overlap, so calls come first. Only the order of a single process holds within a
- * moment.
+ * Events with the same time count as concurrent, so calls are sorted before returns. The exception:
+ * operations of one process keep their order.
  */
 export function planOf(history: readonly Operation[]): Plan {
   const byCall = [...history].sort((a, b) => a.call - b.call || a.id - b.id)
@@ -73,8 +71,8 @@ function predecessorsOf(operations: readonly Operation[]): Int32Array {
 const momentOf = (operation: Operation, time: number): string => `${time} ${operation.process}`
 
 /**
- * Finds twins: where one of two open operations with the same effect takes effect, the one that was called
- * first can stand for the other.
+ * Finds twins: open operations with the same effect. If one of two twins takes effect, we may assume that it
+ * is the one that was called first.
  */
 function twinsOf(operations: readonly Operation[]): Int32Array {
   const last = new Map<string, number>()
@@ -88,11 +86,11 @@ function twinsOf(operations: readonly Operation[]): Int32Array {
 }
 
 /**
- * Two rings of events that are not in order yet: calls and returns of completed operations, and calls of open
- * ones.
+ * The events that the search has not ordered yet, in two circular linked lists. One holds the calls and
+ * returns of completed operations, the other the calls of open operations.
  */
 export class EventList {
-  /** Positions at which the two rings begin and end. */
+  /** Positions of the sentinel nodes of the two lists. */
   readonly completed = 0
   readonly open: number
   readonly #next: Int32Array
@@ -119,7 +117,7 @@ export class EventList {
     return this.#next[event] ?? 0
   }
 
-  /** Removes the events of an operation. They remember their neighbours. */
+  /** Unlinks the events of an operation. They keep their own links, so that `unlift` can put them back. */
   lift(operation: number): void {
     this.#takeOut(this.#plan.calls[operation] ?? 0)
     const end = this.#plan.returns[operation] ?? 0

@@ -1,4 +1,4 @@
-/** Bounds on the cost of a search. Absent ones have defaults. */
+/** Limits on the cost of a search. Each has a default. */
 export interface CheckLimits {
   /** Number of configurations that are visited, over all parts of a history. Default: no bound. */
   readonly configurationsMax?: number
@@ -8,26 +8,30 @@ export interface CheckLimits {
   readonly cacheBytesMax?: number
   /** Returns true when the time is over. The checker itself has no clock. */
   readonly expired?: () => boolean
-  /** Is told the progress of the search, at most a few times a second. */
+  /** Receives the progress of the search, at most a few times a second. */
   readonly progress?: (now: CheckProgress) => void
 }
 
 export interface CheckProgress {
   readonly part: string
-  /** Greatest number of completed operations that were put in order so far, and the number of all. */
+  /**
+   * The largest number of completed operations that the search has ordered so far, and their total number.
+   */
   readonly explained: number
   readonly operations: number
   readonly configurations: number
 }
 
 const CACHE_BYTES_MAX = 1024 ** 3
-/** The time is asked for only after this many configurations, because that costs more than one of them. */
+/**
+ * The time is checked only once in this many configurations, because a check costs more than a configuration.
+ */
 const CONFIGURATIONS_PER_LOOK = 4096
 
 /** The remaining limits while the parts of a history are searched one after the other. */
 export class Budget {
   configurations = 0
-  /** Memory that all present searches use. */
+  /** Memory that all active searches use. */
   heldBytes = 0
   readonly #cacheBytesMax: number
   readonly #limits: CheckLimits
@@ -37,7 +41,9 @@ export class Budget {
     this.#cacheBytesMax = limits.cacheBytesMax ?? CACHE_BYTES_MAX
   }
 
-  /** Counts one more configuration. @returns the limit that ends the search, in words; null: it goes on. */
+  /**
+   * Counts one more configuration. @returns a description of the limit that was reached, or null to continue.
+   */
   spend(progress: () => CheckProgress): string | null {
     this.configurations++
     const { configurationsMax = Number.POSITIVE_INFINITY, expired } = this.#limits

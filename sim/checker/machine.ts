@@ -1,13 +1,13 @@
-/** The result of `step` where the recorded answer is impossible. */
+/** The result of `step` if the recorded answer is impossible. */
 export const IMPOSSIBLE = -1
 
 /**
- * A sequential object, made for the operations of one history. States are small whole numbers, the same for
- * equal states, so that the search compares and remembers them cheaply.
+ * A sequential state machine, built for the operations of one history. Each distinct state is a small
+ * integer, so the search can compare and cache states cheaply.
  */
 export interface Machine {
   readonly start: number
-  /** Approximate memory of the states that it has made, in bytes. */
+  /** Approximate memory of the states created so far, in bytes. */
   readonly bytes: number
   /**
    * The state after the operation with this index, or IMPOSSIBLE where its answer does not fit. The answer of
@@ -17,20 +17,17 @@ export interface Machine {
   /** Whether the operation, with its recorded answer, changes nothing in any state. */
   isRead(operation: number): boolean
   /**
-   * Whether `next`, taken right after an open operation, may have noticed it. An open operation need not be
-   * taken before another one notices it, and not at all if none does.
+   * Whether `next`, ordered directly after the open operation `open`, may have observed its effect. The
+   * search takes an open operation only just before one that observes it.
    */
   mayNotice(next: number, open: number): boolean
-  /**
-   * An operation that comes before this one in every right order, according to their answers; -1: none is
-   * known.
-   */
+  /** An operation that must come before this one, judging by their answers, or -1 if none is known. */
   after(operation: number): number
   /** Describes a state. */
   describe(state: number): string
 }
 
-/** Remembers the steps of a machine until their slots in a small table are needed for others. */
+/** A small cache of a machine's steps. A new step evicts the one in its slot. */
 export class StepCache {
   readonly #step: (state: number, operation: number) => number
   readonly #shift: number

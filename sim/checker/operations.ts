@@ -18,18 +18,18 @@ export type {
 } from './calls.ts'
 
 /**
- * One operation. Where the outcome is unknown, the operation stays open for ever: it may take effect at any
- * time after its call, or never.
+ * One operation. If its outcome is unknown, it is called open: it may take effect at any time after its call,
+ * or never.
  */
 export interface Operation<Input = unknown, Output = unknown> {
   readonly id: number
-  /** The client that called. It does one thing at a time. */
+  /** The calling client. It runs one operation at a time. */
   readonly process: string
   readonly input: Input
-  /** Null: no answer came. */
+  /** The answer, or null if none arrived. */
   readonly output: Output | null
   readonly call: number
-  /** `Infinity` where no answer came. */
+  /** The time of the answer, or `Infinity` if none arrived. */
   readonly return: number
 }
 
@@ -62,9 +62,9 @@ export interface HistoryHeader {
   readonly format: 'catenary-history'
   readonly version: 1
   readonly model: ModelName
-  /** Content of a register, or of each key, before the first operation. Absent: nothing. */
+  /** Value of a register, or of each key, before the first operation. Default: none. */
   readonly initial?: string | null
-  /** The origin of the history: seed, commit, command. It is shown, not checked. */
+  /** The origin of the history: seed, commit, command. It is only displayed. */
   readonly about?: Record<string, string | number>
 }
 

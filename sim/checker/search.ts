@@ -1,13 +1,14 @@
 /**
- * The search of Wing & Gong (1993) with Lowe's memory of configurations (2017), as in Porcupine: which order
- * of the operations agrees with real time and with a sequential object? It takes an operation whose call
- * comes before every return of the others, then the next, and goes back where none fits. A configuration (the
- * taken operations and the state) that was visited once is never visited again.
+ * The linearizability search of Wing & Gong (1993) with Lowe's cache of configurations (2017), as in
+ * Porcupine. It looks for an order of the operations that agrees with real time and with a sequential object.
+ * It repeatedly takes an operation that was called before any remaining one returned, and backtracks if none
+ * fits. A configuration (the taken operations and the state) is never visited twice.
  *
- * Three rules make it fast. A read that fits is taken at once, without an alternative: an order that has it
- * later is as good with it here. (This does not hold for a write that changes nothing here, because later it
- * might.) Of open operations with the same input, the earliest is taken first. No open operation is taken
- * before the very operation that notices it.
+ * Three rules make it fast:
+ * - A read that fits is taken at once, with no alternative, because taking it later is never better. This
+ *   does not hold for a write that changes nothing here: later it might change something.
+ * - Among open operations with the same input, the earliest is taken first.
+ * - An open operation is taken only just before the operation that observes it.
  */
 import { ConfigurationCache } from './configuration-cache.ts'
 import { EventList, type Plan } from './event-list.ts'
@@ -17,7 +18,7 @@ import { TakenSet } from './taken-set.ts'
 
 export interface SearchResult {
   readonly outcome: 'linearizable' | 'not-linearizable' | 'unknown'
-  /** The limit that ended the search where the result is `unknown`. */
+  /** If the result is `unknown`, the limit that ended the search. */
   readonly limit: string | null
   /**
    * The longest order that was found, as indices into the plan's operations. It has all completed ones where
@@ -35,7 +36,7 @@ export function search(plan: Plan, machine: Machine, budget: Budget, name: strin
   }
 }
 
-/** A search that can be continued, so that several of them can be interleaved. */
+/** A search that can be paused and resumed, so that several searches can be interleaved. */
 export class Search {
   readonly #plan: Plan
   readonly #machine: Machine
@@ -45,27 +46,27 @@ export class Search {
   readonly #cache = new ConfigurationCache()
   readonly #taken: TakenSet
 
-  // The path, with one entry for each operation taken. It is kept in arrays, because a history of 100,000
-  // operations is a path of that depth.
+  // The search stack, with one entry for each taken operation. It is explicit, because a history of 100,000
+  // operations would overflow the call stack.
   readonly #path: Int32Array
   readonly #states: Int32Array
   readonly #isForced: Uint8Array
   readonly #boundaries: Int32Array
   /**
-   * The position from which the search goes on: the event to try next, and the first return in the list once
-   * it was met (0: not yet).
+   * Where the search resumes: the next event to try, and the first return in the list (0 until it is
+   * reached).
    */
   #at: number
   #boundary = 0
   #depth = 0
   #completedTaken = 0
   #configurations = 0
-  /** Bytes of this search that count in the budget. */
+  /** The memory of this search that is charged to the budget, in bytes. */
   #held = 0
 
   /**
-   * The longest path so far, and how much of its beginning the present path shares: only the rest must be
-   * copied.
+   * The longest path so far, and the length of its common prefix with the current path. Only the rest needs
+   * copying.
    */
   readonly #best: Int32Array
   #bestDepth = 0
@@ -91,7 +92,7 @@ export class Search {
     this.#at = this.#list.after(this.#list.completed)
   }
 
-  /** Visits at most this many further configurations. Null: the search has not ended. */
+  /** Visits at most this many more configurations. Returns null if the search is not finished. */
   advance(configurationsMax: number): SearchResult | null {
     const { events, completedCount } = this.#plan
     const pauseAt = this.#configurations + configurationsMax
@@ -163,7 +164,7 @@ export class Search {
     return true
   }
 
-  /** The open operation that was taken last, which the next one must notice; -1: none. */
+  /** The last taken operation if it is open, or else -1. The next operation must observe it. */
   get #unnoticed(): number {
     const last = this.#depth === 0 ? -1 : (this.#path[this.#depth - 1] ?? -1)
     return last >= this.#plan.completedCount ? last : -1
@@ -176,7 +177,10 @@ export class Search {
     return this.#cache.add(this.#taken.hash(state), this.#taken.key, length)
   }
 
-  /** Undoes the newest choice and goes on behind it. @returns false where none is left. */
+  /**
+   * Backtracks: undoes the newest choice and moves to the next candidate. @returns false if no choice is
+   * left.
+   */
   #back(): boolean {
     this.#keepBest()
     for (;;) {

@@ -1,9 +1,9 @@
 import type { Plan } from './event-list.ts'
 
 /**
- * The taken operations, as bits. A key of the cache holds only the bits that carry information: from the
- * first completed operation that is not taken to the last that is, and the open ones. So a configuration of a
- * long history takes no more room than one of a short history.
+ * The operations that the search has taken, as a bit set. A cache key holds only the bits that carry
+ * information: from the first completed operation that is not taken to the last that is, plus the open
+ * operations. So keys do not grow with the length of the history.
  */
 export class TakenSet {
   /** The key that `writeKey` wrote last. */
@@ -70,7 +70,7 @@ export class TakenSet {
   }
 }
 
-/** Spreads a number over 32 bits (the end of MurmurHash3). */
+/** Mixes the bits of a 32-bit number (the finalizer of MurmurHash3). */
 function scramble(number: number): number {
   let bits = number ^ (number >>> 16)
   bits = Math.imul(bits, 0x85ebca6b)

@@ -3,23 +3,25 @@ import type { ModelName, Operation } from './operations.ts'
 export type Conclusion = 'linearizable' | 'not-linearizable' | 'unknown'
 
 /**
- * The conclusion on a whole: one violation outweighs everything else, and one doubt all parts without one.
+ * Combines the conclusions of several parts. `not-linearizable` outranks `unknown`, which outranks success.
  */
 export function worstOf(parts: readonly { readonly conclusion: Conclusion }[]): Conclusion {
   const has = (wanted: Conclusion) => parts.some(({ conclusion }) => conclusion === wanted)
   return has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable'
 }
 
-/** The result of a conclusion. It is `unknown` where a limit ended the search; `reason` names the limit. */
+/**
+ * The result of a check. Its conclusion is `unknown` if a limit ended the search; `reason` names the limit.
+ */
 export interface Verdict {
   readonly conclusion: Conclusion
   readonly model: ModelName
   readonly operations: number
-  /** The parts that were checked by themselves (a key, or the whole history), in order. */
+  /** The parts that were checked separately (each a key, or the whole history), in order. */
   readonly parts: readonly PartVerdict[]
 }
 
-/** The verdict on several histories that have nothing in common. */
+/** Combines the verdicts of several independent histories. */
 export const allOf = (model: ModelName, verdicts: readonly Verdict[]): Verdict => ({
   conclusion: worstOf(verdicts),
   model,
@@ -34,20 +36,16 @@ export interface PartVerdict {
   /** The key, or `all`. */
   readonly name: string
   readonly conclusion: Conclusion
-  /**
-   * The limit where the conclusion is `unknown`, the mistake in words where it is `not-linearizable`,
-   * otherwise null.
-   */
+  /** For `unknown`, the limit that was reached. For `not-linearizable`, an explanation. Otherwise null. */
   readonly reason: string | null
   readonly operations: readonly Operation[]
   /**
-   * Ids in an order that explains as many operations as possible: all of them, where the history is
-   * linearizable.
+   * Operation ids in the longest valid order that was found. It has all ids if the history is linearizable.
    */
   readonly longestPrefix: readonly number[]
-  /** The state after `longestPrefix`, in words. */
+  /** A description of the state after `longestPrefix`. */
   readonly stateAfter: string
-  /** The smallest history that was found which is not linearizable either; null where the history is. */
+  /** The smallest failing sub-history that was found, or null if the history is linearizable. */
   readonly smallest: readonly Operation[] | null
   readonly configurationsVisited: number
 }

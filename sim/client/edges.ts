@@ -1,6 +1,5 @@
 /**
- * Operations with values at the bounds of their fields: a value that one part accepts must be readable by all
- * others.
+ * Operations with boundary values. They test that every component can read a value that another has accepted.
  */
 import type { Expiry, WriteCommand } from '../../protocol/commands.ts'
 import { asMillis } from '../../protocol/ids.ts'
@@ -12,8 +11,8 @@ import type { Drawn } from './kv-operations.ts'
 export const SIM_VALUE_BYTES_MAX = 2048
 
 /**
- * Gives an operation a time or a number at one of its bounds. The checker knows no time, so only times that
- * never come are drawn.
+ * Sets a time or a number of an operation to a boundary value. The checker does not model expiry, so only
+ * expiry times in the far future are drawn.
  */
 export function atEdges(rng: Rng, drawn: Drawn): Drawn {
   if (drawn.type === 'read') return drawn
@@ -40,6 +39,6 @@ const farExpiry = (rng: Rng): Expiry =>
     ? { type: 'set', atWallMs: asMillis(EDGES.expiresAtMs.greatest) }
     : { type: 'span', ms: asMillis(EDGES.durationMs.greatest) }
 
-/** Fills a value up to the longest that is accepted, one byte less, or one byte more. */
+/** Pads a value to the maximum length, or to one byte less or more. */
 export const toEdge = (rng: Rng, value: string): string =>
   value.padEnd(SIM_VALUE_BYTES_MAX + rng.between(-1, 1), '.')

@@ -1,4 +1,6 @@
-/** A client that puts keys with a short time to live, and reads them around their end in every way. */
+/**
+ * A client that writes keys with a short time to live, and reads them in every read mode around their expiry.
+ */
 import { type OperationResult, READ_POLICIES } from '../../client/core/events.ts'
 import type { ReadCommand, Versioned, WriteCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
@@ -15,23 +17,23 @@ interface ExpiringKeysOptions {
   readonly rng: Rng
   /** Returns the processes of all data servers. */
   readonly servers: () => readonly SimProcess[]
-  /** Whether replicas ask the head about a key that is past its time. Those of a quorum do not. */
+  /** Whether replicas ask the head if a key has expired. Replicas of the quorum protocol do not. */
   readonly asksHead: boolean
 }
 
-/** One key, from its only write to its last read. */
+/** A key that the client tracks, from its only write to its last read. */
 interface Followed {
   readonly key: Key
   readonly inHash: boolean
   readonly readsLeft: number
-  /** When it expires, once a read has shown that. */
+  /** The key's expiry time, or null until a read has returned it. */
   readonly expiresAtWallMs: number | null
   readonly wasAbsent: boolean
 }
 
 const LIVES_MS = [5, 800] as const
 const READS_MAX = 5
-/** The longest rest before a read or the next key, unless a read waits for the end of its key. */
+/** The longest pause before a read or before the next key, except for a read that waits for the expiry. */
 const REST_MS = 300
 const TIMEOUT_MS = 5_000
 
@@ -82,7 +84,10 @@ export class ExpiringKeys {
     )
   }
 
-  /** Half of the reads come just when the slowest clock reaches the end of the key. */
+  /**
+   * Schedules the next read. Half of the reads are timed for the moment when the slowest clock reaches the
+   * expiry.
+   */
   #goOn(followed: Followed): void {
     const restMs = this.#rng.fraction() * REST_MS
     if (followed.readsLeft === 0) return this.#after(restMs, () => this.#put())
@@ -116,8 +121,8 @@ export class ExpiringKeys {
   }
 
   /**
-   * Returns a function that gives a time which every server's wall clock had reached at this call, and has
-   * not fallen below since.
+   * Returns a function that gives a lower bound on all servers' wall clocks, valid from this call until the
+   * function is called.
    */
   #slowestClock(): () => number {
     const clocks = this.#options.servers().map((process) => ({ process, ms: process.unskewedWallMs() }))

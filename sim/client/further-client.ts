@@ -1,9 +1,9 @@
-/** A client that is plugged into a cluster from outside. Faults hit it as they hit the other clients. */
+/** An additional client that is plugged into a cluster. Faults affect it like the built-in clients. */
 export interface FurtherClient {
   /** The name of its process. */
   readonly name: string
-  /** Begins its next incarnation. */
+  /** Starts the client's next incarnation. */
   start(): void
-  /** Sends about so many requests at once, if it has any to send. */
+  /** Sends about this many requests at once, if it has any to send. */
   burst(requests: number): void
 }

@@ -7,17 +7,17 @@ import type {
   ZnodeOutput,
 } from '../checker/operations.ts'
 
-/** The time in microseconds, of a simulation or of this very process. */
+/** A clock in microseconds, either simulated or real. */
 interface Clock {
   readonly nowUs: number
 }
 
-/** Names an operation of the history, so that its end can be recorded. */
+/** Identifies an operation in the history, so that its result can be recorded. */
 type OpNumber = number
 
 /**
- * Records what clients asked and what they were told, in the order of true time. Times are in microseconds.
- * No two events have the same time: a fraction separates events of one moment, so that their order is kept.
+ * Records the calls of clients and their answers, in real-time order. Times are in microseconds. Simultaneous
+ * events get different fractions of a microsecond, which preserves their order.
  */
 export class HistoryRecorder {
   readonly events: HistoryEvent[] = []
@@ -52,13 +52,13 @@ export class HistoryRecorder {
     this.events.push({ type: 'ok', op, time: this.#time(), output })
   }
 
-  /** The operation has not happened, and never will. */
+  /** Records that the operation did not happen, and never will. */
   fail(op: OpNumber, reason: string): void {
     this.counts.failed++
     this.events.push({ type: 'fail', op, time: this.#time(), reason })
   }
 
-  /** The operation may have happened or not. */
+  /** Records that the operation's outcome is unknown. */
   info(op: OpNumber, reason: string): void {
     this.counts.unknown++
     this.events.push({ type: 'info', op, time: this.#time(), reason })

@@ -10,12 +10,12 @@ export interface KeyGroup {
   readonly counter: Key
   /** Whether each key of the group holds a hash, and its value is the only field. */
   readonly inHashes: boolean
-  /** The version of each key that a client saw last. Conditional writes expect it. */
+  /** The last version of each key that a client has seen. Conditional writes use it as their condition. */
   readonly shown: Map<string, { readonly version: number; readonly value: string }>
   operations: number
   /** Number of operations on the group that wait for their answer. */
   open: number
-  /** Number of writes that may have happened or not. */
+  /** Number of writes with an unknown outcome. */
   unknown: number
 }
 
@@ -24,15 +24,15 @@ export interface KeyGroup {
  * the history.
  */
 const OPERATIONS_MAX = 120
-/** A group is also replaced when this many operations wait at once: many orders of them are possible. */
+/** A group is also replaced when this many operations are pending, because they allow too many orders. */
 const OPEN_MAX = 10
-/** It is replaced, too, after this many operations with an unknown outcome. */
+/** A group is also replaced after this many operations with an unknown outcome. */
 const UNKNOWN_MAX = 6
 const REGISTERS = 3
-/** One group in this many has a key of the greatest allowed length. Another one is in hashes. */
+/** One group in this many has a key of the maximum length, and another stores its values in hashes. */
 const LONG_KEY_EVERY = 4
 
-/** The keys that a run uses: each chain has one group after the other. */
+/** The keys that a run uses. Each chain has one active group at a time. */
 export class KeyGroups {
   readonly chains: readonly ChainId[]
   readonly #current = new Map<ChainId, KeyGroup>()
@@ -40,7 +40,10 @@ export class KeyGroups {
   readonly #hashes: boolean
   #tags = 0
 
-  /** @param hashes - whether some groups are in hashes. The servers have to run `runSimProgram`. */
+  /**
+   * @param hashes - whether some groups store their values in hashes. The servers must then run
+   * `runSimProgram`.
+   */
   constructor(chains: readonly ChainId[], { hashes = false } = {}) {
     this.chains = chains
     this.#hashes = hashes

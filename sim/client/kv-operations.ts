@@ -1,4 +1,6 @@
-/** Operations of a workload, both as the checker knows them and as the client's core takes them. */
+/**
+ * Draws the operations of a workload, each in two forms: as input for the checker and as a client command.
+ */
 import type { OperationResult } from '../../client/core/events.ts'
 import type {
   Condition,
@@ -48,7 +50,7 @@ const decoder = new TextDecoder()
 const KEEP: Expiry = { type: 'keep' }
 const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
 
-/** @param value - a value that nobody has written before. */
+/** @param value - a unique value, which no earlier write has used. */
 export function draw(rng: Rng, group: KeyGroup, value: string): Drawn {
   const key = rng.pick(group.registers)
   switch (rng.pick(KINDS)) {
@@ -105,7 +107,9 @@ export function getOf(keys: readonly Key[]): DrawnRead {
 
 const write = (input: KvInput, command: WriteCommand): DrawnWrite => ({ type: 'write', input, command })
 
-/** Mostly expects what was last seen, so that some conditions hold and others do not. */
+/**
+ * Draws a write's condition. It usually expects the last seen state, so some conditions hold and some fail.
+ */
 function expectation(rng: Rng, group: KeyGroup, key: Key): KvExpect {
   const shown = group.shown.get(key)
   if (shown === undefined || rng.chance(0.1)) return { value: null }
@@ -139,7 +143,7 @@ function drawTransaction(rng: Rng, group: KeyGroup, value: string): DrawnWrite {
   )
 }
 
-/** The answer as the checker takes it; null where the operation changed nothing and says nothing. */
+/** Converts a result for the checker. Returns null if the operation changed nothing and reveals nothing. */
 export function outputOf(input: KvInput, result: OperationResult): KvOutput | null {
   switch (result.type) {
     case 'values': {
@@ -166,7 +170,7 @@ export function outputOf(input: KvInput, result: OperationResult): KvOutput | nu
 export const shownOf = (found: Versioned | null): KvVersioned | null =>
   found === null ? null : { value: decoder.decode(found.value), version: found.version }
 
-/** Draws the consistency of a weak read, which the checker leaves out. */
+/** Draws the consistency level of a weak read. The linearizability checker ignores such reads. */
 export function drawConsistency(rng: Rng): Consistency {
   switch (rng.below(3)) {
     case 0:

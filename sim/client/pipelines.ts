@@ -1,4 +1,4 @@
-/** A client that does not wait for its writes, and checks that they keep their order (WriteOrder). */
+/** A client that pipelines its writes, and checks that they take effect in order (WriteOrder). */
 import type { OperationResult } from '../../client/core/events.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Mutation, WriteCommand } from '../../protocol/commands.ts'
@@ -8,13 +8,13 @@ import { slotOf } from '../../protocol/slots.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SimClient } from './sim-client.ts'
 
-/** The keys of one client. They are in as many slots, so that most moves of slots take some of them. */
+/** Number of keys per client. Each is in a different slot, so most slot moves affect some of them. */
 const KEY_COUNT = 6
 const OPEN_MAX = 60
-/** Writes that are called in a row, and the pause behind them in ms: from, to. */
+/** Ranges for the number of writes in a burst, and for the pause after it in ms. */
 const ROW_LENGTH = [1, 6] as const
 const PAUSE_MS = [1, 400] as const
-/** Some writes give up early, while the writes before and behind them go on. */
+/** Range of timeouts. Some writes time out early, while the writes before and after them continue. */
 const TIMEOUT_MS = [300, 20_000] as const
 
 /** A write that has taken effect. */
@@ -66,7 +66,7 @@ export class Pipelines {
 
   #draw(key: Key): WriteCommand {
     const rng = this.#rng
-    // The head refuses this one for good, so the write behind it has to follow the write before it.
+    // The head rejects this write permanently, so the next write must follow the previous one directly.
     if (rng.chance(0.05))
       return { type: 'transaction', compares: [], reads: [asKey('')], writes: [putOf(key)] }
     if (rng.chance(0.8)) return { condition: null, ...putOf(key) }

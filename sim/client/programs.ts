@@ -1,5 +1,5 @@
 /**
- * Programs of the simulated servers: commands of the chain itself, so that the checker knows what they do.
+ * Programs for the simulated servers. Each wraps an ordinary chain command, so the checker knows its effect.
  */
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
@@ -20,7 +20,9 @@ import type { Write } from '../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import type { Drawn } from './kv-operations.ts'
 
-/** Makes a drawn operation a program with the same effect and answer, on plain values or on hashes. */
+/**
+ * Converts a drawn operation into a program with the same effect and answer, on plain values or on hashes.
+ */
 export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
   const command: WriteCommand | ReadCommand =
@@ -33,7 +35,7 @@ export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
   return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies Call }
 }
 
-/** Runs such a program as the host of a replica. */
+/** Runs a program from `asProgram` on a replica. */
 export function runSimProgram({ keys, payload }: Call, state: ProgramState): ProgramOutcome {
   const reader = new FieldReader(payload)
   const hashes = reader.flag() ? new RegistersInHashes(state) : null
@@ -54,7 +56,7 @@ const mutationOf = ({ key, value, expiresAtWallMs }: Write): Mutation =>
     ? { type: 'delete', key }
     : { type: 'put', key, value, expiry: { type: 'set', atWallMs: expiresAtWallMs } }
 
-/** Registers whose keys hold hashes. The value of each is the only field. */
+/** Stores each register as a hash, with the register's value as the only field. */
 class RegistersInHashes {
   readonly #state: ProgramState
 
@@ -69,7 +71,7 @@ class RegistersInHashes {
     return root === null || field === null ? null : { ...root, value: field.value }
   }
 
-  /** Some writes change the hash that is there, and others replace it, so that many hashes end. */
+  /** Some writes update the existing hash and others replace it, so that many hashes are discarded. */
   changesOf({ key, value, expiresAtWallMs }: Write): readonly Mutation[] {
     if (value === null) return [{ type: 'delete', key }]
     const { seq } = this.#state
@@ -89,7 +91,7 @@ class RegistersInHashes {
 
 const fieldOf = (key: Key, born: Seq): Key => asKey(`${partsOf(key, born)}${MEMBERS.hash}1234value`)
 
-/** Reads the answer that the command itself would have got. */
+/** Converts a program's result into the result that the plain command would have returned. */
 export function answerOf(drawn: Drawn, result: OperationResult): OperationResult {
   if (drawn.command.type !== 'call') return result
   const values = result.type === 'values' ? result.values : result.type === 'read-back' ? result.reads : []

@@ -20,24 +20,24 @@ interface SimClientOptions {
   readonly process: SimProcess
   /** Names of data servers' processes that the client asks first. */
   readonly servers: readonly string[]
-  /** False: writes carry no identity, and one without an answer ends as indefinite. */
+  /** If false, writes carry no identity, so an unanswered write ends with an unknown outcome. */
   readonly exactlyOnce: boolean
   /** Default: that of `CLIENT_LIMITS`. */
   readonly sessionWindowMax?: number
-  /** A timeout may be noticed late by this much. */
+  /** The tick interval. A timeout may be noticed up to this much late. */
   readonly tickMs: number
-  /** True: messages are encoded and decoded. */
+  /** Whether messages are encoded to bytes and decoded again. */
   readonly codec: boolean
-  /** True: it answers reads by itself for which it has a delegation. */
+  /** Whether the client serves reads from its cache while it holds a delegation for the key. */
   readonly caches: boolean
-  /** Share of the recalls that it never hears, as if a link had lost them. */
+  /** Share of the delegation recalls that the client drops, as if the network had lost them. */
   readonly lostRecalls: number
 }
 
-/** Keys leave it while they are still delegated. */
+/** A cache so small that keys are evicted while they are still delegated. */
 const SMALL_CACHE = { keysMax: 4, bytesMax: 1024 * 1024 }
 
-/** Hears the end of an operation. It is called once, unless the process ends before. */
+/** Receives the result of an operation. It is called once, unless the process crashes first. */
 export interface Waiter {
   done(result: OperationResult): void
   failed(error: StoreError): void
@@ -66,7 +66,7 @@ export class SimClient implements ClientOutbox {
     this.#losses = options.process.rng.fork('lost recalls')
   }
 
-  /** Begins an incarnation. It knows nothing of earlier ones. */
+  /** Starts a new incarnation, with no state from earlier ones. */
   boot(): void {
     const { network, process, servers, exactlyOnce, caches } = this.#options
     const { sessionWindowMax = CLIENT_LIMITS.sessionWindowMax } = this.#options
@@ -104,7 +104,7 @@ export class SimClient implements ClientOutbox {
     this.#ticker = null
   }
 
-  /** The chain that has a key by the newest map; null where the client knows none. */
+  /** The chain that owns a key according to the client's newest map, or null if the client knows none. */
   chainOf(key: Key): ChainId | null {
     return this.#state?.routing.chainOfSlot(slotOf(key)) ?? null
   }
@@ -126,7 +126,7 @@ export class SimClient implements ClientOutbox {
     this.process.atIterationEnd(this.#endIteration)
   }
 
-  /** Here the names of processes are their addresses. */
+  /** Does nothing: in the simulator, the name of a process is its address. */
   setAddress(): void {}
   release(): void {}
 
@@ -179,7 +179,7 @@ export class SimClient implements ClientOutbox {
     this.#ticker ??= this.process.timers.every(this.#options.tickMs, () => this.#onTick())
   }
 
-  /** Ticks also come while the client looks for its first map. */
+  /** The client also ticks while it is still fetching its first map. */
   #onTick(): void {
     this.#step({ type: 'tick', nowMs: this.#now() })
     if (this.#waiters.size > 0 || this.#state?.routing.known === false) return

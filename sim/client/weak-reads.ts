@@ -3,21 +3,21 @@ import type { Versioned } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 
-/** A weak read showed what it must not show. */
+/** A weak read violated its guarantee. */
 export class WeakReadViolation extends Error {}
 
 /** An entry of a chain's committed history; null where nothing is committed at this seq. */
 type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 
 /**
- * Checks the reads of one client incarnation that are not strong (CRAQ §2.4, ARCHITECTURE §3.3). In each
- * chain the client never goes back in time, and what a reply calls committed is committed. Uncommitted values
- * may vanish (trap 19): nothing rests on them.
+ * Checks the weak reads of one client incarnation (CRAQ §2.4, ARCHITECTURE §3.3). Within each chain, reads
+ * must be monotonic, and a value that a reply marks as committed must be committed. Uncommitted values may
+ * vanish (trap 19), so no check relies on them.
  */
 export class WeakReadChecker {
   readonly #client: string
   readonly #committed: CommittedHistory
-  /** The newest position of each chain that this client was told is committed. */
+  /** For each chain, the highest position that a reply to this client has reported as committed. */
   readonly #floors = new Map<ChainId, number>()
   reads = 0
 
@@ -31,7 +31,7 @@ export class WeakReadChecker {
     return this.#floors.get(chain) ?? 0
   }
 
-  /** Takes note of any answer to this client, strong or not. */
+  /** Records an answer to this client, whether strong or weak. */
   saw(chain: ChainId, result: OperationResult): void {
     if (result.type === 'values' && result.committed) this.#raise(chain, result.at)
     else if (result.type === 'written' || result.type === 'read-back') this.#raise(chain, result.version)
@@ -41,7 +41,7 @@ export class WeakReadChecker {
     if (seq > this.floor(chain)) this.#floors.set(chain, seq)
   }
 
-  /** @throws {WeakReadViolation} the answer breaks a promise. */
+  /** @throws {WeakReadViolation} the answer violates a guarantee. */
   check(read: {
     readonly chain: ChainId
     readonly keys: readonly Key[]
@@ -54,8 +54,8 @@ export class WeakReadChecker {
       const value = result.values[i] ?? null
       if (value !== null && value.version > result.at)
         throw this.#violation(chain, `version ${value.version} of ${key} in the state at ${result.at}`)
-      // What this client has seen may be dirty entries of other keys at this replica. Then `at`, a commit
-      // point, is lower than the floor, and the values are those at the floor.
+      // The client may have seen entries of other keys that are still dirty at this replica. Then the commit
+      // point `at` is below the floor, and the values are those at the floor.
       if (result.committed) this.#checkCommitted(chain, key, value, Math.max(result.at, floor))
       else this.#checkNotOlder(chain, key, value, floor)
     }
@@ -68,7 +68,7 @@ export class WeakReadChecker {
     throw this.#violation(chain, `${key} is said to be ${value.version} after ${seen.seq}`)
   }
 
-  /** A value that is shown as committed comes from the newest committed write of the key up to `at`. */
+  /** A value that is returned as committed must come from the key's newest committed write up to `at`. */
   #checkCommitted(chain: ChainId, key: Key, value: Versioned | null, at: number): void {
     const newest = this.#committed.newest(chain, key, at)
     const same =
@@ -117,8 +117,8 @@ interface CommittedWrite {
 }
 
 /**
- * The committed writes of one chain, by key. It follows the history as that grows, and reads all of it again
- * where its end was replaced (a power cut without `sync`).
+ * The committed writes of one chain, indexed by key. The index grows with the history. It is rebuilt if the
+ * end of the history was replaced, as after a power cut without `sync`.
  */
 class CommittedWrites {
   readonly #entryAt: (seq: number) => Entry | null

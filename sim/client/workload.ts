@@ -24,20 +24,20 @@ interface WorkloadOptions {
   /** All workloads of a run share the history and the groups. */
   readonly history: HistoryRecorder
   readonly groups: KeyGroups
-  /** Rest between an answer and the next operation: from, to. */
+  /** Range of the pause between an answer and the next operation. */
   readonly thinkMs: readonly [number, number]
   /**
-   * Other clients read a key that is just being written, so that they meet dirty versions: for which share of
-   * the writes, and how long after the write was sent, in ms.
+   * An echo is a read of a key that is just being written, meant to hit a dirty version. `share`: the share
+   * of writes that get one. `afterMs`: the range of its delay after the write is sent.
    */
   readonly echoes: { readonly share: number; readonly afterMs: readonly [number, number] }
-  /** Share of the operations that have a time, a number or a size at one of its bounds. */
+  /** Share of the operations that use a boundary value for a time, a number or a size. */
   readonly edgeShare: number
-  /** The history that weak reads are compared with; null: nobody knows it. */
+  /** The committed history that weak reads are checked against, or null if it is not available. */
   readonly committed: CommittedHistory | null
   /** True: the servers run `runSimProgram`. */
   readonly programs: boolean
-  /** True: the client keeps what it reads, so it reads some keys again and again. */
+  /** Whether the client has a cache. If so, the workload reads some keys repeatedly. */
   readonly caches: boolean
 }
 
@@ -46,30 +46,27 @@ const STRONG: Consistency = { type: 'strong' }
 const WEAK_SHARE = 0.1
 /** Share of the other operations that are sent as a program. */
 const PROGRAM_SHARE = 0.1
-/** How often a client that caches reads a key again, after which share of the operations, and how soon. */
+/** Repeated reads of a caching client: after which share of the operations, how many, and how far apart. */
 const AGAIN = { share: 0.4, times: 8, withinMs: 300 } as const
-/** Timeout of an operation, drawn on a logarithmic scale: from, to. */
+/** Range of an operation's timeout, which is drawn on a logarithmic scale. */
 const TIMEOUT_MS = [2_000, 8_000] as const
 
 /**
- * Does one thing at a time. After an operation with unknown outcome it takes a new name, because that
- * operation may still be running.
+ * A process in the checker's sense: it runs one operation at a time. After an operation with an unknown
+ * outcome it takes a new name, because that operation may still be running.
  */
 interface LogicalProcess {
   readonly number: number
   name: string
   names: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: KeyGroup } | null
-  /**
-   * The incarnation of the client in which its operation began. Ends and pauses of earlier incarnations are
-   * ignored.
-   */
+  /** The client incarnation in which the operation began. Results and timers of earlier ones are ignored. */
   incarnation: number
 }
 
 /**
- * The work of one client: it draws operations by its rng, lets the real client carry them out, and
- * records the answers.
+ * The workload of one client. It draws random operations, runs them with the real client, and records the
+ * answers.
  */
 export class Workload {
   readonly #options: WorkloadOptions
@@ -95,7 +92,7 @@ export class Workload {
     this.#rng = options.rng
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
-    this.#programRng = options.rng.fork('procedures') // the label decides the numbers
+    this.#programRng = options.rng.fork('procedures') // renaming the label would change every seed's run
     this.#againRng = options.rng.fork('again')
     this.#history = options.history
     this.#thinkMs = options.thinkMs
@@ -103,7 +100,7 @@ export class Workload {
     this.#processes = [{ number: 0, name: `${name}/0`, names: 1, open: null, incarnation: 0 }]
   }
 
-  /** Boots the client and begins. It is called again after a crash of the client's process. */
+  /** Boots the client and starts the workload. It is called again after a crash of the client's process. */
   start(): void {
     this.#client.boot()
     const { process } = this.#client
@@ -118,7 +115,7 @@ export class Workload {
     }
   }
 
-  /** Makes the pauses between operations at least this long from now on. */
+  /** Sets a minimum for the pauses between operations from now on. */
   rest(thinkMs: readonly [number, number]): void {
     const [from, to] = this.#thinkMs
     this.#thinkMs = [Math.max(from, thinkMs[0]), Math.max(to, thinkMs[1])]
@@ -164,7 +161,10 @@ export class Workload {
     next(0)
   }
 
-  /** The client's process has crashed. Its open operations may still happen, and nobody will hear of them. */
+  /**
+   * Called after a crash of the client's process. Its open operations may still take effect, but get no
+   * answer.
+   */
   #abandon(): void {
     for (const one of [...this.#processes, ...this.#echoes])
       if (one.open !== null) this.#endUnknown(one, 'the client crashed')
@@ -199,7 +199,7 @@ export class Workload {
     return isProgram && !group.inHashes ? asProgram(shown, false) : shown
   }
 
-  /** Another process reads the key that is about to be written. */
+  /** Schedules a read, by another process, of the key that is about to be written. */
   #echo(group: KeyGroup, key: Key): void {
     const { share, afterMs } = this.#options.echoes
     if (!this.#echoRng.chance(share)) return
@@ -209,7 +209,7 @@ export class Workload {
     })
   }
 
-  /** Reads a key for longer than the client may answer by itself. */
+  /** Reads a key repeatedly, for longer than a delegation lasts. */
   #readAgain(group: KeyGroup, key: Key, times: number): void {
     this.#client.process.timers.after(this.#againRng.fraction() * AGAIN.withinMs, () => {
       if (this.#finishing || times === 0) return
@@ -227,7 +227,7 @@ export class Workload {
     return one
   }
 
-  /** Makes a value that no other write of the run has. */
+  /** Creates a value that no other write of the run uses. */
   #newValue(one: LogicalProcess): string {
     return `${this.#client.process.name.replace(/\D+/g, '')}.${one.number}.${++this.#values}`
   }
@@ -333,7 +333,7 @@ function keyOf({ command }: Drawn): Key {
   return keysOfCommand(command)[0] as Key
 }
 
-/** Remembers what was shown, because conditional writes expect it. */
+/** Remembers the returned values and versions, for the conditions of later writes. */
 function remember(group: KeyGroup, drawn: Drawn, output: ReturnType<typeof outputOf>): void {
   const { input } = drawn
   if (output === null) return

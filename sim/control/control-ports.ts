@@ -15,7 +15,7 @@ export function simControlPorts(site: SimSite, incarnation = new SimIncarnation(
   }
 }
 
-/** A process's log lines, as notes in the trace. */
+/** A logger that writes a process's log lines into the trace. */
 export function traceLogger(process: SimProcess): Logger {
   const line = (fields: object | string, text?: string) => {
     if (typeof fields === 'string') process.note(fields)
@@ -24,7 +24,7 @@ export function traceLogger(process: SimProcess): Logger {
   return { debug: line, info: line, warn: line, error: line }
 }
 
-/** Writes down values that JSON cannot express. */
+/** A JSON replacer for values that JSON cannot express. */
 function readable(_key: string, value: unknown): unknown {
   if (typeof value === 'bigint') return value.toString(16)
   return value instanceof Error ? value.message : value

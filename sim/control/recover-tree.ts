@@ -7,10 +7,10 @@ import { serverReportOf } from '../../server/status/report.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /**
- * Gives the coordinators what the data servers remember, after the coordinators were emptied or restored from
- * an old copy.
+ * Rebuilds the coordinators' tree from the state of the data servers, after the coordinators were wiped or
+ * restored from an old backup.
  *
- * @returns false where a server that is down may know more: the operator starts it and repeats the call.
+ * @returns false if a server that is down may have newer state. The operator then starts it and tries again.
  * @throws {CoordinatorError} the tree has changed meanwhile, or cannot be reached.
  */
 export async function recoverTree(
@@ -26,8 +26,8 @@ export async function recoverTree(
   const options = withKnownChains(newest, reports)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
   const found = recoverChains(chainIds(options.chainCount), reports, kept)
-  // A member of a new chain may never have heard of it, which looks like a lost disk. No waiting ends that
-  // doubt, so the operator gives `--force` if all servers have answered.
+  // A member of a new chain may not know about that chain yet, which looks like a lost disk. Waiting cannot
+  // resolve this, so the operator uses `--force` once all servers have answered.
   const used = found.configurations.filter(({ slots }) => slots.length > 0).map(({ chain }) => chain)
   const { doubts } = heard.length < servers.length ? found : recoverChains(used, reports, kept)
   if (doubts.length > 0) return false

@@ -20,9 +20,9 @@ const NO_TIMER: Timer = { cancel: () => {} }
 const NO_LINK: Link = { write: () => {}, destroy: () => {} }
 
 /**
- * Timers and links for promise-based code in one incarnation of a process. A promise that was settled in the
- * very event that ended the incarnation may still run on. It must not reach the next incarnation, so this
- * class ignores what comes from an earlier one.
+ * Timers and links for promise-based code in one incarnation of a process. A promise callback may still run
+ * just after the incarnation has ended. It must not affect the next incarnation, so this class ignores calls
+ * from one that has ended.
  */
 export class SimIncarnation {
   readonly #site: SimSite
@@ -48,7 +48,7 @@ export class SimIncarnation {
     if (!this.isOver) this.#site.process.bug(error)
   }
 
-  /** Must be called before code that settles promises runs outside of its own events. */
+  /** Call this before code that settles promises from outside the timers and links of this class. */
   promised(): void {
     this.#site.process.kernel.scheduler.promised()
   }

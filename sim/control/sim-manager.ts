@@ -11,13 +11,13 @@ import { SimIncarnation, type SimSite } from './session-platform.ts'
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */
   readonly coordinators: readonly string[]
-  /** Id of the cluster that the manager founds where there is none. Default: `CLUSTER_ID`. */
+  /** The id that the manager uses if it has to create the cluster. Default: `CLUSTER_ID`. */
   readonly clusterId?: string
 }
 
 /**
- * The real manager in the present incarnation of a simulated process: that of a coordinator, as in
- * production, or one of its own.
+ * Runs the real chain manager in the current incarnation of a simulated process. That is a coordinator's
+ * process, as in production, or a separate one.
  */
 export class SimManager {
   readonly #incarnation: SimIncarnation
@@ -39,7 +39,7 @@ export class SimManager {
     return this.#manager.status()
   }
 
-  /** Gives up the office, so that the next candidate takes over. */
+  /** Gives up the leadership, so that the next candidate takes over. */
   stop(): void {
     this.#incarnation.promised()
     this.#manager.stop().catch(this.#incarnation.onBug)

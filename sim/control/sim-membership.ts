@@ -32,8 +32,7 @@ export class SimMembership {
   }
 
   /**
-   * Closes the session, so that nobody has to wait until it expires. The server must have stopped serving
-   * before.
+   * Closes the session, so that the cluster need not wait for its expiry. Stop serving before you call this.
    */
   stop(): void {
     this.#incarnation.promised()

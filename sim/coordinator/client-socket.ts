@@ -4,9 +4,9 @@ import type { Link, LinkEvents } from '../kernel/connection.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**
- * Brings a client to a member's listener, over a link that carries bytes.
+ * Connects a client to a coordinator's listener, over a link that carries bytes.
  *
- * @returns who listens to the link; null: the listener does not take this client.
+ * @returns the handlers for the link's events, or null if the listener rejects the client.
  */
 export function acceptClient(
   process: SimProcess,
@@ -25,8 +25,8 @@ export function acceptClient(
 }
 
 /**
- * A member's end of a client's link, as the listener expects a socket to be. The effects of its methods are
- * reported later, never from inside.
+ * The coordinator's end of a client's link, wrapped as a socket for the listener. Its methods never call back
+ * synchronously.
  */
 class SimSocket implements ClientSocket {
   readonly remoteAddress: string

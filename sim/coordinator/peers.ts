@@ -1,6 +1,6 @@
 /**
- * Collects what an iteration has to say to each other member: one payload each, as in
- * coordinator/process/peer-links.ts.
+ * Batches the messages of one iteration into one payload for each other coordinator, as
+ * coordinator/process/peer-links.ts does.
  */
 
 import type { PeerPort } from '../../coordinator/process/member-ports.ts'

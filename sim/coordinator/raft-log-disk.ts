@@ -8,7 +8,7 @@ import { type SimDisk, SimLog } from '../kernel/disk.ts'
 
 interface RaftLogEvents {
   onDurable(write: WriteId): void
-  /** Called once. Nothing is reported durable after it. */
+  /** Called once, when the disk fails. No later write is reported as durable. */
   onFailure(error: Error): void
 }
 
@@ -24,16 +24,16 @@ export class RaftLogDisk {
     this.#log = new SimLog(disk)
   }
 
-  /** Whether everything that was appended would survive. */
+  /** Whether everything that was appended would survive a power cut. */
   get isSynced(): boolean {
     return this.#log.durablePosition === this.#log.lastPosition
   }
 
   /**
-   * Begins an incarnation: recovers as in production.
+   * Opens the log for a new incarnation, with the same recovery as in production.
    *
-   * @throws {RottenLogError} damage that the operator must repair by `wipe`.
-   * @throws {WalCorruptError} a log that does not go on where the snapshot ends: a bug.
+   * @throws {RottenLogError} the log is corrupt, and the operator must `wipe` it.
+   * @throws {WalCorruptError} the log does not continue where the snapshot ends, which is a bug.
    */
   open(snapshot: SnapshotMeta, events: RaftLogEvents): { storage: RaftStorage; stored: StoredRaft } {
     const log = this.#log
@@ -76,14 +76,14 @@ export class RaftLogDisk {
         process.atIterationEnd(sync)
         return log.append({ type, payload })
       },
-      // In production whole segments are dropped: often that is nothing yet.
+      // Production drops only whole segments, so a request to truncate often drops nothing.
       dropBefore: (position) => {
         if (process.rng.chance(0.5)) log.dropBefore(position)
       },
     }
   }
 
-  /** A bit flips in a segment. Found when the next incarnation begins. */
+  /** Flips a bit in a segment. The damage is detected when the next incarnation starts. */
   rot(): void {
     this.#log.rot()
   }

@@ -27,11 +27,13 @@ export interface SimCoordinatorOptions extends SimSite {
   readonly members: readonly string[]
   readonly settings?: Omit<Partial<MemberSettings>, 'id' | 'members'>
   readonly diskModel?: DiskModel
-  /** Messages between members are lost, doubled or late. Default: the links are as good as TCP. */
+  /** Makes messages between members get lost, duplicated or delayed. Default: links as reliable as TCP. */
   readonly harsh?: HarshModel | null
-  /** Members exchange bytes. Default: null, messages are passed by reference. */
+  /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
   readonly codec?: PeerCodec | null
-  /** Called when this member has stopped taking part. Its process goes on, as in production. */
+  /**
+   * Called when this member has failed and left the protocol. Its process keeps running, as in production.
+   */
   readonly onFailure?: (error: Error) => void
 }
 
@@ -93,7 +95,7 @@ export class SimCoordinator implements CoordinatorView {
     return this.#failure
   }
 
-  /** Why the last start failed: the disk cannot be trusted. The operator must `wipe` it. */
+  /** Why the last start failed: the disk is corrupt, and the operator must `wipe` it. */
   get refusal(): Error | null {
     return this.#refusal
   }
@@ -105,9 +107,9 @@ export class SimCoordinator implements CoordinatorView {
   }
 
   /**
-   * Builds the member from what the disk holds. Call it where an incarnation of the process begins.
+   * Builds the member from its disk. Call it when an incarnation of the process starts.
    *
-   * @returns false: the disk is rotten, and the process has ended.
+   * @returns false if the disk is corrupt. The process has then exited.
    */
   boot(): boolean {
     const { process } = this.#options
@@ -130,7 +132,7 @@ export class SimCoordinator implements CoordinatorView {
 
   #recover(): CoordinatorMember {
     const { process, network, harsh = null, codec = null } = this.#options
-    // A member that has failed, or does not exist yet, neither hears nor says anything.
+    // A member that has failed, or does not exist yet, neither receives nor sends messages.
     const present = () => (this.#failure === null ? this.#member : null)
     const transport = new SimTransport({
       network,
@@ -193,11 +195,10 @@ export class SimCoordinator implements CoordinatorView {
     }
   }
 
-  // What operators and disks do.
+  // Operator actions and disk faults.
 
   /**
-   * Ends the incarnation in good order: the leader hands over, everything reaches the disk, then the process
-   * ends.
+   * Shuts down gracefully: a leader transfers its leadership, all writes are synced, and the process exits.
    */
   stop(): void {
     const { process } = this.#options
@@ -214,7 +215,7 @@ export class SimCoordinator implements CoordinatorView {
     )
   }
 
-  /** A bit flips on the disk, in the log or in the newest snapshot. The next start is refused. */
+  /** Flips a bit on the disk, in the log or in the newest snapshot. The next start then fails. */
   rot(where: 'log' | 'snapshot'): boolean {
     if (where === 'snapshot') return this.#snapshots.rot()
     this.#log.rot()
@@ -222,8 +223,10 @@ export class SimCoordinator implements CoordinatorView {
   }
 
   /**
-   * Copies the data directory. @returns puts the copy back while the process is down. Everything that the
-   * member has confirmed since is forgotten.
+   * Backs up the data directory.
+   *
+   * @returns a function that restores the backup while the process is down. The member then forgets all that
+   * it has acknowledged since the backup.
    */
   copy(): () => void {
     const copies = [this.#log.copy(), this.#snapshots.copy(), this.#identity.copy()]
@@ -234,8 +237,8 @@ export class SimCoordinator implements CoordinatorView {
   }
 
   /**
-   * The operator replaces the data directory of a stopped process by an empty one. The member also forgets
-   * how it voted. So all others must be up, and stay up until it has caught up.
+   * Empties the data directory of a stopped process, as an operator would. The member also forgets its votes,
+   * so all other members must stay up until it has caught up.
    */
   wipe(): void {
     if (this.#options.process.alive) throw new Error(`${this.name} still uses its disk`)

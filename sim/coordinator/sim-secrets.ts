@@ -4,8 +4,8 @@ import type { Rng } from '../kernel/rng.ts'
 const PASSWORD_BYTES = 16
 
 /**
- * Secrets that protect nothing: random numbers from a seed, and a hash that anybody can invert. Nobody
- * attacks a simulation.
+ * Insecure replacements for the cryptography: seeded random numbers and a trivial hash. They are good enough
+ * for a simulation.
  */
 export function simSecrets(rng: Rng): Secrets {
   return {

@@ -11,7 +11,7 @@ import { joined } from '../../protocol/joined.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 
 /**
- * Number of snapshots that are kept: the newest one, and the one before it, which may be on its way to a
+ * Number of snapshots that are kept: the newest, and the previous one, which may be in transfer to a
  * follower.
  */
 const KEPT = 2
@@ -19,12 +19,12 @@ const SUM_BYTES = 4
 /** Bytes that a disk writes in a microsecond. */
 const BYTES_PER_US = 200
 
-/** A snapshot is not what was written. */
+/** A snapshot is corrupt. */
 export class RottenSnapshotError extends Error {}
 
 interface StoredSnapshot {
   readonly meta: SnapshotMeta
-  /** Checksum and payload. They also travel to a follower like this, and are verified there. */
+  /** Checksum and payload. A follower receives the same bytes and verifies the checksum. */
   readonly bytes: Uint8Array
 }
 
@@ -46,7 +46,7 @@ export class SnapshotDisk implements SnapshotStore {
     return this.#stored[0]?.meta ?? EMPTY_SNAPSHOT
   }
 
-  /** Begins an incarnation. @throws {RottenSnapshotError} */
+  /** Loads the newest snapshot for a new incarnation. @throws {RottenSnapshotError} */
   load(): Recovered['snapshot'] {
     this.#staged = null
     const [newest] = this.#stored
@@ -112,8 +112,10 @@ export class SnapshotDisk implements SnapshotStore {
   }
 
   /**
-   * A bit flips in the newest snapshot. That is noticed when the next incarnation begins, or where the
-   * snapshot is sent to. @returns false: there is none.
+   * Flips a bit in the newest snapshot. The next incarnation detects that, and so does a follower that
+   * receives the snapshot.
+   *
+   * @returns false if there is no snapshot.
    */
   rot(): boolean {
     const [newest] = this.#stored

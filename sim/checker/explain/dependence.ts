@@ -1,8 +1,8 @@
 import type { Facts } from './facts.ts'
 
 /**
- * Finds the operations that must go together with a dropped write. Without a write that nobody can have
- * noticed, a history is wrong only if the whole was wrong. Without a write that was noticed it is wrong for a
+ * Finds the operations that must be dropped together with a write when a history is shrunk. Dropping a write
+ * that no operation can have observed is safe. Dropping an observed write would make the history fail for a
  * new reason, which would explain nothing.
  */
 export class Dependence {
@@ -44,7 +44,10 @@ export class Dependence {
     return users
   }
 
-  /** Where values are only replaced, an operation that shows another value has not seen the write. */
+  /**
+   * Yields the operations that may have observed a write. If a key is never appended to, an operation that
+   * returned another value has not observed it.
+   */
   *#candidates(writer: number): Iterable<number> {
     for (const { key, value } of this.#facts[writer]?.writes ?? []) {
       const users = this.#usersOf(key)
@@ -80,6 +83,6 @@ interface KeyUsers {
   isAppended: boolean
   readonly readers: Set<number>
   readonly byValue: Map<string | null, number[]>
-  /** Operations whose answer does not show the value that they found. */
+  /** Operations whose answer does not reveal which value they found. */
   readonly unclear: Set<number>
 }

@@ -8,31 +8,29 @@ import type {
   RegisterOutput,
 } from '../operations.ts'
 
-/** A value of a key; null: absent. */
+/** A key and its value. A null value means that the key is absent. */
 export interface Told {
   readonly key: string
   readonly value: string | null
   readonly version?: number
 }
 
-/** The facts that an operation tells about its keys, whatever its model. A register is the key ''. */
+/** What an operation reveals about its keys, in a form common to all models. A register is the key ''. */
 export interface Facts {
-  /** The operation changed nothing. A history without it has fewer reasons to be wrong, and no new one. */
+  /** The operation changed nothing, so removing it cannot make a correct history incorrect. */
   readonly isRead: boolean
-  /** Writes of the operation. `value: undefined`: it is unknown. `isAppend`: the value was added. */
+  /** The operation's writes. `value` is undefined if it is unknown. `isAppend` is true if it was appended. */
   readonly writes: readonly {
     readonly key: string
     readonly value: string | null | undefined
     readonly isAppend: boolean
     readonly version?: number
   }[]
-  /**
-   * Values that the operation found, by its answer or because it would otherwise have done something else.
-   */
+  /** Values that the operation found. Its answer either contains them or implies them. */
   readonly shows: readonly Told[]
-  /** Values that the operation did not find. */
+  /** Values that the operation is known not to have found. */
   readonly misses: readonly Told[]
-  /** Keys on which the answer depends in ways that the history does not tell. */
+  /** Keys that the answer depends on in a way that the history does not reveal. */
   readonly vague: readonly string[]
 }
 
@@ -132,7 +130,7 @@ function expected(key: string, expect: KvExpect): Pick<Facts, 'shows' | 'vague'>
     : { shows: [{ key, value: expect.value }], vague: [] }
 }
 
-/** The values that an answer shows of these keys. Undefined: it does not tell. */
+/** Pairs the keys with the values in an answer. A value is undefined if the answer does not include it. */
 const toldOf = (keys: readonly string[], found: readonly (KvVersioned | null | undefined)[] = []): Told[] =>
   keys.flatMap((key, i) => {
     const value = found[i]

@@ -13,7 +13,9 @@ import { clip, valueText, visible } from './text.ts'
 
 type Input = KvInput | RegisterInput | ZnodeInput
 
-/** The short text in a bar: `get x → 1 (v7)`, `cas x 1→2 ✗`. A `?` is an answer that never came. */
+/**
+ * The short label of an operation in a chart: `get x → 1 (v7)`, `cas x 1→2 ✗`. `?` marks a missing answer.
+ */
 export function labelOf(operation: Operation): string {
   const input = operation.input as Input
   const output = operation.output
@@ -118,7 +120,7 @@ function registerAnswer(output: unknown): string {
   return valueText((output as RegisterOutput).value ?? null)
 }
 
-/** Whether the condition held. */
+/** Formats whether the condition of an operation held. */
 function outcome(output: unknown): string {
   if (output === null) return ' → ?'
   const answer = output as KvOutput

@@ -10,7 +10,7 @@ interface Known {
 }
 
 /**
- * Says what is wrong where it is one of the usual mistakes of stores; otherwise it says only that no order
+ * Explains a failing history in words, if it shows a common kind of bug. Otherwise reports only that no order
  * explains the history.
  */
 export function reasonOf(
@@ -43,15 +43,15 @@ export function reasonOf(
 const known = (operation: Operation): Known => ({ operation, facts: factsOf(operation) })
 const ended = (a: Operation, b: Operation) => a.return < b.call
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
-/** Leaves out the answer, which the sentence tells. */
+/** Describes an operation without its answer, which the surrounding sentence states. */
 const words = ({ operation }: Known) =>
   `${labelOf(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
 const times = ({ call, return: end }: Operation) =>
   end === Number.POSITIVE_INFINITY ? `from ${time(call)}` : `${time(call)} to ${time(end)}`
 
 /**
- * Operations that can have left this value. With appends there is no telling, so there are none. Null:
- * unclear.
+ * Finds the operations that can have written this value. Returns null if that cannot be determined, because
+ * the key has appends or writes of unknown values.
  */
 function writersOf(shown: Told, all: readonly Known[], except: Known): readonly Known[] | null {
   const writes = all.flatMap((each) => each.facts.writes.filter(({ key }) => key === shown.key))
@@ -85,7 +85,7 @@ function nothingWrote(
  * Describes a read of a value that was overwritten before the read began, and names the write that did so.
  */
 function staleRead(reader: Known, shown: Told, few: readonly Known[]): string | null {
-  // The writer of the value is among the few, because a write is never left out without those who saw it.
+  // `few` includes the value's writer, because shrinking never drops a write and keeps its readers.
   const writers = writersOf(shown, few, reader)
   if (writers === null) return null
   const newer = few.find(({ operation, facts }) => {
@@ -101,8 +101,8 @@ function staleRead(reader: Known, shown: Told, few: readonly Known[]): string | 
 }
 
 /**
- * Describes a read that misses an append. Where a key is only appended to, a read shows every append that
- * ended before it, after what earlier reads showed.
+ * Describes a read that misses an append. If a key is only appended to, a read must return what earlier reads
+ * returned, followed by every other append that completed before the read.
  */
 function missedAppend(reader: Known, shown: Told, few: readonly Known[]): string | null {
   const value = shown.value ?? ''
@@ -120,7 +120,7 @@ function missedAppend(reader: Known, shown: Told, few: readonly Known[]): string
   return null
 }
 
-/** Describes a read that shows less than an earlier one did. */
+/** Describes a read that returns an older state than an earlier read did. */
 function wentBack(reader: Known, shown: Told, few: readonly Known[]): string | null {
   for (const earlier of few) {
     if (!ended(earlier.operation, reader.operation)) continue
@@ -169,7 +169,9 @@ function oppositeOrders(few: readonly Known[]): string | null {
   return null
 }
 
-/** Describes two conditional writes that built on the same value, which was written once. */
+/**
+ * Describes two conditional writes that both succeeded on the same value, although it was written only once.
+ */
 function sameBase(few: readonly Known[], all: readonly Known[]): string | null {
   const conditional = few.filter(({ operation, facts }) => isCompleted(operation) && facts.writes.length > 0)
   for (const [i, one] of conditional.entries())

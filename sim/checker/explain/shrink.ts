@@ -1,15 +1,15 @@
 /**
- * Looks for a small part of a history that is wrong for the same reason (delta debugging, Zeller 1999). It
- * uses only steps that keep a right history right: it cuts the history off at some time, leaves out reads,
- * and leaves out writes together with everything that may have seen them. So if the small history is
- * impossible, the whole one is, too.
+ * Shrinks a failing history to a small part that fails for the same reason (delta debugging, Zeller 1999). It
+ * uses only steps that keep a correct history correct: cutting the history off at some time, dropping reads,
+ * and dropping writes together with all operations that may have observed them. So if the small history is
+ * not linearizable, neither is the whole.
  */
 import { isCompleted } from '../event-list.ts'
 import type { Operation } from '../operations.ts'
 import { Dependence } from './dependence.ts'
 import { factsOf } from './facts.ts'
 
-/** Says whether a history is known to be wrong. It is false, too, where the effort is used up. */
+/** True if a history is known not to be linearizable. Also false if the search reaches its limit. */
 type Fails = (operations: readonly Operation[]) => boolean
 
 /** Greatest number of histories to try. */
@@ -20,12 +20,12 @@ export function shrink(operations: readonly Operation[], fails: Fails): readonly
   const test: Fails = (candidate) => ++tries <= TRIES_MAX && fails(candidate)
   const cut = shortestPrefix(operations, test)
   const small = withoutMost(cut, test)
-  // Operations that were cut off are shown as they were recorded.
+  // Return the operations as they were recorded, including those whose answer was cut off.
   const ids = new Set(small.map(({ id }) => id))
   return operations.filter(({ id }) => ids.has(id))
 }
 
-/** The history up to the first moment at which it was wrong. */
+/** Finds the shortest prefix of the history that already fails. */
 function shortestPrefix(operations: readonly Operation[], fails: Fails): readonly Operation[] {
   const ends = [...new Set(operations.filter(isCompleted).map((operation) => operation.return))].sort(
     (a, b) => a - b,
@@ -52,7 +52,7 @@ function until(operations: readonly Operation[], end: number): readonly Operatio
     .filter((operation) => isCompleted(operation) || !factsOf(operation).isRead)
 }
 
-/** Tries to leave out large groups first, then smaller ones, until no single operation can go. */
+/** Drops large groups of operations first, then smaller ones, until no single operation can be dropped. */
 function withoutMost(operations: readonly Operation[], fails: Fails): readonly Operation[] {
   const dependence = new Dependence(operations.map(factsOf))
   let present = operations.map((_, i) => i)

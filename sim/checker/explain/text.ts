@@ -1,4 +1,7 @@
-/** Histories hold any bytes. What is shown of them is text, and never markup, script or an invisible mark. */
+/**
+ * Histories may hold any bytes. These functions display them as plain text, never as markup, script or
+ * invisible characters.
+ */
 
 const HTML: Readonly<Record<string, string>> = {
   '&': '&amp;',
@@ -14,9 +17,8 @@ export function escapeHtml(text: string): string {
 }
 
 /**
- * Writes a byte string for a reader: as text where it is UTF-8, otherwise as bytes. Control characters and
- * marks that change the direction of text are spelled out, and a backslash that looks like such a spelling is
- * doubled.
+ * Formats a byte string for display: as text if it is UTF-8, otherwise as bytes. Control characters and
+ * text-direction marks are escaped, and a backslash that looks like such an escape is doubled.
  */
 export function visible(bytes: string): string {
   const text = decoded(bytes)
@@ -29,7 +31,7 @@ export function visible(bytes: string): string {
   })
 }
 
-/** At most `max` characters, with a sign of the cut. A cut never splits a pair of surrogates. */
+/** Truncates a text to `max` characters and marks the cut. Never splits a surrogate pair. */
 export function clip(text: string, max: number): string {
   if (text.length <= max) return text
   const points = [...text.slice(0, max + 2)]
@@ -39,8 +41,7 @@ export function clip(text: string, max: number): string {
 const WORD_MAX = 60
 
 /**
- * Cuts long words in the middle, where a key or a value at the bound of its length would hide the rest of the
- * message.
+ * Shortens long words in the middle, so that a very long key or value does not hide the rest of a message.
  */
 export function cutLongWords(text: string): string {
   return text.replace(/[^\s"“”,/]+/g, (word) => {
@@ -51,7 +52,7 @@ export function cutLongWords(text: string): string {
   })
 }
 
-/** A value in a label: bare where it reads as a word, else quoted. */
+/** Formats a value for a label: bare if it looks like a word, otherwise quoted. */
 export function valueText(value: string | number | null, max = 40): string {
   if (value === null) return 'absent'
   if (typeof value === 'number') return String(value)
@@ -60,8 +61,8 @@ export function valueText(value: string | number | null, max = 40): string {
 }
 
 /**
- * The beginning of a long value: more than `max` characters, and none cut in two. Appended values grow long,
- * and are shown after every step.
+ * Returns a prefix of a long value, with more than `max` whole UTF-8 characters. This saves work: appended
+ * values grow long, and are displayed after every step.
  */
 function beginning(bytes: string, max: number): string {
   let end = 4 * max + 4
@@ -70,7 +71,9 @@ function beginning(bytes: string, max: number): string {
   return bytes.slice(0, end)
 }
 
-/** Null: bytes that are no text. What has characters beyond a byte has been decoded by somebody before. */
+/**
+ * Decodes UTF-8, or returns null for invalid bytes. A string with characters above 0xff is already decoded.
+ */
 function decoded(bytes: string): string | null {
   if (!/[\x80-\xff]/.test(bytes) || /[^\0-\xff]/.test(bytes)) return bytes
   try {

@@ -12,7 +12,7 @@ export class Word {
 
 /** Numbers that JavaScript cannot hold exactly stay text. Vectors, lists and sets are arrays. */
 export type Edn = number | string | boolean | null | Word | readonly Edn[] | EdnMap
-/** Entries whose key is a keyword. Others are left out. */
+/** A map. Only entries whose key is a keyword are kept. */
 export type EdnMap = ReadonlyMap<string, Edn>
 
 interface Form {
@@ -24,7 +24,8 @@ interface Form {
 /** The text ended inside a form. */
 export class UnfinishedForm extends HistoryError {}
 
-// Commas are blanks. `#name` before a form is a tag, and `#{` begins a set.
+// Matches what the reader skips: whitespace, commas, comments and `#name` tags. `#{` begins a set and is not
+// skipped.
 const BLANK = /(?:[\s,]|;[^\n]*|#[a-zA-Z][\w./*+!?$%&=<>-]*)*/y
 const TOKEN = /#?[{[(]|[}\])]|"((?:[^"\\]|\\[\s\S])*)"|[^\s,;"{}[\]()]+/y
 const ENDS: Readonly<Record<string, string>> = { '{': '}', '#{': '}', '[': ']', '(': ')' }
@@ -46,9 +47,9 @@ export class EdnReader {
   }
 
   /**
-   * Reads the next form; null: none is left.
+   * Reads the next form, or returns null at the end of the text.
    *
-   * @throws {HistoryError} the text is no EDN; `UnfinishedForm` where it ends too early.
+   * @throws {HistoryError} the text is not valid EDN; `UnfinishedForm` if it ends too early.
    */
   next(): Form | null {
     return this.#form(this.#token())
@@ -117,7 +118,7 @@ export class EdnReader {
     )
   }
 
-  /** Offsets only grow, so that each line end is counted once. */
+  /** Returns the line number of an offset. Offsets only grow, so each newline is counted once. */
   #lineAt(offset: number): number {
     for (let end = this.#text.indexOf('\n', this.#countedTo); end >= 0 && end < offset; ) {
       this.#line++

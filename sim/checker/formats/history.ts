@@ -6,24 +6,23 @@ type HistoryFormat = 'catenary' | 'jepsen' | 'edn'
 export interface History {
   readonly format: HistoryFormat
   readonly model: ModelName
-  /** Content before the first operation; null: nothing. */
+  /** The value before the first operation, or null for none. */
   readonly initial: string | null
-  /** Operations without those that failed: they did not happen. */
+  /** The operations. Failed ones are left out, because they did not happen. */
   readonly operations: readonly Operation[]
   /** The origin of the history, as the file describes it. */
   readonly about: Readonly<Record<string, string | number>>
   /** The last line was cut off in the middle and is left out: the recording ended early. */
   readonly isTruncated: boolean
   /**
-   * Number of reads with the answer `nil`, and how it was understood. Null: there are none, or the format
-   * leaves no doubt.
+   * How many reads returned `nil`, and how that was interpreted. Null if there are none, or if the format is
+   * unambiguous.
    */
   readonly nilReads: { readonly count: number; readonly taken: 'absent' | 'unknown' } | null
 }
 
 /**
- * The file is no history, or a broken one. The message names the line, from 1, and the field where there is
- * one.
+ * The file is not a valid history. The message names the line, counted from 1, and the field if there is one.
  */
 export class HistoryError extends Error {
   readonly line: number

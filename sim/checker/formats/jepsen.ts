@@ -19,13 +19,13 @@ interface Event {
   readonly process: string
   readonly type: string
   readonly f: string
-  /** Null: the history is one register. */
+  /** The key, or null if the history has a single register. */
   readonly key: string | null
   readonly value: Edn
 }
 
 /**
- * Process, type, function, value, and sometimes an error, after whatever the logger of that version wrote.
+ * Matches process, type, function, value and an optional error. The logger's prefix varies and is skipped.
  */
 const OPERATION = /(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+:(\S+)(?:\s+(.*))?$/
 const CUT_OFF = /\s(?:\d+|:nemesis)(?:\s+:\w*)?$/
@@ -33,7 +33,7 @@ const CUT_OFF = /\s(?:\d+|:nemesis)(?:\s+:\w*)?$/
 export const isJepsenLog = (lines: readonly Line[]): boolean => lines.some(({ text }) => OPERATION.test(text))
 export const isEdn = (line: string): boolean => /^\s*[{[(#;]/.test(line)
 
-/** Reads `history.txt` or a log. It may have no times; then the number of the line stands for the time. */
+/** Reads `history.txt` or a log. If it has no timestamps, line numbers are used as times. */
 export function readJepsenLog(lines: readonly Line[], nil: NilRead): History {
   const events: Event[] = []
   for (const { number, text } of lines) {
@@ -48,8 +48,8 @@ export function readJepsenLog(lines: readonly Line[], nil: NilRead): History {
 }
 
 /**
- * Reads `history.edn`: one map for each event, in a vector or not. Where maps have a `:key`, every key is ""
- * at first.
+ * Reads `history.edn`: one map for each event, optionally inside a vector. If the maps have a `:key`, every
+ * key starts with the value "".
  */
 export function readEdn(text: string, nil: NilRead): History {
   const events: Event[] = []
@@ -83,7 +83,7 @@ function eventOf(line: number, fields: EdnMap): Event | null {
     throw new HistoryError({ line, field: name }, `${shown(value)} is no keyword`)
   }
   const process = need('process')
-  if (process instanceof Word) return null // the nemesis did it
+  if (process instanceof Word) return null // an event of the nemesis, not of a client
   if (typeof process !== 'number')
     throw new HistoryError({ line, field: 'process' }, `${shown(process)} is no number`)
   const event = {
@@ -125,7 +125,7 @@ function historyOf(events: readonly Event[], initial: string | null, nil: NilRea
     const answer = answerOf(event, pairing.invocationOf(line, process).input as KvInput | RegisterInput)
     const isNil = event.value === null && answer.type === 'ok' && FUNCTIONS[event.f] === 'read'
     if (isNil) nilReads++
-    // Nobody knows what such a read found, so the history says the same without it.
+    // A read with an unknown result constrains nothing, so drop it like a failed operation.
     pairing.answer(line, process, line, isNil && nil === 'unknown' ? { type: 'fail' } : answer)
   }
   return {
@@ -172,8 +172,8 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
 }
 
 /**
- * An operation that failed did not happen. That holds for a cas, too: its failure does not say that the
- * register had another value.
+ * A failed operation did not happen. This includes a failed cas: it does not prove that the register had
+ * another value.
  */
 function answerOf({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): Answer {
   if (FUNCTIONS[f] !== FUNCTIONS[input.f])

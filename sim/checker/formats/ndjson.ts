@@ -78,7 +78,7 @@ function parsed(line: Line): unknown {
   }
 }
 
-/** Reads with a schema. Its errors get the number of the line. */
+/** Runs a schema's parser, and adds the line number to its errors. */
 function readLine<Value>(line: Line, read: () => Value): Value {
   try {
     return read()
@@ -106,7 +106,7 @@ function onEvent(pairing: Pairing, { number }: Line, json: unknown, model: Model
   if (read.type !== 'ok') return pairing.answer(number, op, time, { type: read.type })
   const output = checked((CALLS[model].answers as typeof KV_ANSWERS)[input.f], read.output, 'output')
   checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])
-  // A transaction that was not applied need not tell what it has read.
+  // A transaction that was not applied may omit its reads.
   const isShort = output.applied === false && output.reads?.length === 0
   checkCount('reads', output.reads, input.f === 'txn' && !isShort ? input.reads : [])
   pairing.answer(number, op, time, { type: 'ok', output })

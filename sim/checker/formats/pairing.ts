@@ -17,7 +17,7 @@ export class Pairing {
   readonly #operations: Operation[] = []
   readonly #field: string
 
-  /** @param field - the field that a call and its answer share, `op` or `process`. Messages name it. */
+  /** @param field - the field that links a call to its answer, `op` or `process`. Used in error messages. */
   constructor(field: string) {
     this.#field = field
   }
@@ -26,7 +26,7 @@ export class Pairing {
     return this.#operations.length + this.#open.size
   }
 
-  /** @param isUnique - true for an `op`, which is used once. A process is used many times. */
+  /** @param isUnique - true if the key is an `op` id, which may occur only once. A process id may repeat. */
   invoke(line: number, key: string | number, invocation: Invocation, isUnique: boolean): void {
     const where = { line, field: this.#field }
     const open = this.#open.get(key)
@@ -42,7 +42,7 @@ export class Pairing {
     this.#open.set(key, { invocation, line })
   }
 
-  /** The call of this answer. Each format checks whether the answer fits. */
+  /** Finds the call that an answer belongs to. The caller checks that the answer fits it. */
   invocationOf(line: number, key: string | number): Invocation {
     const open = this.#open.get(key)
     if (open !== undefined) return open.invocation

@@ -13,8 +13,8 @@ export function keysOf(input: KvInput): readonly string[] {
 }
 
 /**
- * Applies one operation to the cells of its keys. Null: the recorded answer is impossible. For an open
- * operation (`output` is null) this is its effect, if it has one; without an effect it can be left out.
+ * Applies one operation to the cells of its keys. Returns null if the recorded answer is impossible. An open
+ * operation (`output` is null) is assumed to succeed, because one without an effect can be left out.
  */
 export function stepKeyValue(
   cells: Cells,
@@ -85,8 +85,8 @@ function stepTransaction(
     after = changed(after, key, (cell) => met(cell, expect))
     if (after === null) return null
   }
-  // Of several writes of a key, the last one stays. All of them have the version of the transaction. If no
-  // answer told it, it is still newer than that of each key.
+  // If a key is written several times, the last write wins. All writes get the transaction's version. Even if
+  // that version is unknown, it is newer than each key's previous one.
   const writes = new Map(input.writes.map((write) => [write.key, write.value]))
   const newest = Math.max(0, ...[...writes.keys()].map((key) => cells.get(key)?.version ?? 0))
   const version = output?.version
@@ -108,7 +108,7 @@ function seenAll(
   let after: Cells | null = cells
   for (const [i, key] of keys.entries()) {
     const value = shown[i]
-    if (value === undefined) continue // a transaction that was not applied need not tell what it read
+    if (value === undefined) continue // a transaction that was not applied may omit its reads
     after = changed(after, key, (cell) => seen(cell, value))
     if (after === null) return null
   }

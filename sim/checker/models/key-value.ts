@@ -100,8 +100,8 @@ class KeyValueMachine implements Machine {
     const positions = this.#positions[open] ?? []
     if (!this.#joinsKeys && this.#operations[next]?.input.f === 'put') return false
     if (positions.some((position) => this.#positions[next]?.includes(position))) return true
-    // An operation on several keys may notice several open operations, which come one after the other before
-    // it.
+    // A later operation on several keys may observe several open operations. So allow open operations in a
+    // row.
     return this.#joinsKeys && this.#operations[next]?.output === null
   }
 
@@ -153,8 +153,8 @@ class KeyValueMachine implements Machine {
 }
 
 /**
- * Versions only grow, so they order the operations of a key, except those with unknown outcome: each follows
- * the one before it.
+ * Finds each operation's predecessor in version order. Versions only grow, so they order the operations on a
+ * key, except those with an unknown outcome.
  */
 function versionOrder(operations: readonly KvOperation[]): Int32Array {
   const chains = new Map<string, { operation: number; version: number; isRead: boolean; call: number }[]>()

@@ -8,8 +8,8 @@ export interface Part {
 }
 
 /**
- * A sequential object. An order of operations is right if this object can produce it, one operation after the
- * other.
+ * A sequential specification. An order of operations is correct if running them one at a time in that order
+ * gives the recorded answers.
  */
 export interface Model {
   /**
@@ -17,6 +17,6 @@ export interface Model {
    * 1990, locality).
    */
   partition(operations: readonly Operation[]): readonly Part[]
-  /** @param initial - content before the first operation; null: nothing. */
+  /** @param initial - the value before the first operation, or null for none. */
   machine(operations: readonly Operation[], initial: string | null): Machine
 }

@@ -2,18 +2,17 @@ import { factsOf } from '../explain/facts.ts'
 import type { KvInput, KvOutput, Operation } from '../operations.ts'
 
 /**
- * Stands for every value that no answer shows, now or after more appends. No recorded value has this
- * character.
+ * Replaces every value that no answer returns, not even as a prefix. No recorded value has this character.
  */
 export const UNSEEN = '\uffff'
 
 /**
- * The values that answers and conditions of a history mention, for each key. Two states are one state to the
- * search where no answer can ever tell their values apart. Without this, ten appends at the same time that
- * nobody read would make ten factorial states.
+ * The values that the answers and conditions of a history mention, for each key. The search merges two states
+ * if no answer can tell their values apart. Otherwise ten concurrent appends that are never read would create
+ * 10! states.
  */
 export class SeenValues {
-  /** Values in order, so that a value stands right behind its beginning. */
+  /** The sorted values of each key. Values with a given prefix directly follow that prefix. */
   readonly #seen = new Map<string, readonly string[]>()
 
   constructor(operations: readonly Operation<KvInput, KvOutput>[]) {

@@ -1,8 +1,8 @@
 /**
- * Checks znodes: writes are linearizable, and reads are in order for each session (ZooKeeper §2.3). Every
- * answer names a zxid, so the order need not be searched. It is compared with real time and with the sessions
- * (order.ts), and with a tree that does the writes in that order. Only the positions of writes with unknown
- * outcome are searched.
+ * Checks a history of znodes: writes are linearizable, and reads are ordered within each session (ZooKeeper
+ * §2.3). Every answer has a zxid, so the order is known. The check compares that order with real time and
+ * with the sessions (order.ts), and replays the writes on a model tree. Only the positions of writes with an
+ * unknown outcome need a search.
  */
 import { planOf } from '../event-list.ts'
 import type { Budget } from '../limits.ts'
@@ -83,8 +83,9 @@ function checkTree(
 }
 
 /**
- * The history with zxids as times. An answered operation happened at one moment, in this order. A write with
- * unknown outcome happened at any time after everything that had been seen when it was called, or never.
+ * Rewrites the history with zxids in place of times. An answered operation happens at a single moment. A
+ * write with an unknown outcome happens never, or at any time after all that had been observed before its
+ * call.
  */
 function inZxidOrder(operations: readonly ZnodeOperation[], bounds: Bounds): readonly ZnodeOperation[] {
   const answered = operations
@@ -113,7 +114,7 @@ function countUpTo(answered: readonly ZnodeOperation[], zxid: number): number {
   return low
 }
 
-/** Finds the first answer that contradicts the tree of its zxid, and the writes that made the tree. */
+/** Finds the first answer that contradicts the tree at its zxid, and the writes that produced that tree. */
 function explain(
   operations: readonly ZnodeOperation[],
   ordered: readonly ZnodeOperation[],

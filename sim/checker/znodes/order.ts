@@ -1,6 +1,6 @@
 /**
- * Compares the order of the zxids with what clients could know: real time for writes and syncs, the order of
- * each session for everything.
+ * Checks the order of the zxids against what clients could observe: real time for writes and syncs, and
+ * session order for all operations.
  */
 import { isCompleted } from '../event-list.ts'
 import { labelOf } from '../explain/labels.ts'
@@ -25,7 +25,7 @@ export function orderFault(operations: readonly ZnodeOperation[], bounds: Bounds
   return sameZxid(completed) ?? sessionFault(completed) ?? timeFault(completed, bounds)
 }
 
-/** The answered operation with the greatest zxid at the moment when each operation was called. */
+/** For each operation, the operation with the greatest zxid that had been answered before it was called. */
 export type Bounds = ReadonlyMap<number, ZnodeOperation>
 
 export function boundsOf(operations: readonly ZnodeOperation[]): Bounds {
@@ -73,9 +73,7 @@ function sessionFault(completed: readonly ZnodeOperation[]): OrderFault | null {
   return null
 }
 
-/**
- * A write or a sync comes after everything that was seen before its call, so nobody sees what has not begun.
- */
+/** Checks real-time order: a write or a sync must come after everything that was observed before its call. */
 function timeFault(completed: readonly ZnodeOperation[], bounds: Bounds): OrderFault | null {
   for (const operation of completed) {
     if (!isWrite(operation) && operation.input.f !== 'sync') continue

@@ -5,16 +5,16 @@ import { agrees, EMPTY_TREE, type Outcome, run, type Tree } from './tree.ts'
 
 export type ZnodeOperation = Operation<ZnodeInput, ZnodeOutput>
 
-/** `zxid`: nothing more can be inserted up to here. */
+/** A tree, and the zxid up to which no further write can be inserted. */
 interface State {
   readonly tree: number
   readonly zxid: number
 }
 
 /**
- * The tree at a zxid. A write with a known zxid makes the tree of that zxid, and all answers at a zxid saw
- * the same tree. A write with unknown outcome that happened has a zxid of its own, so there must be a free
- * one for it.
+ * Models the tree at each zxid. A write with a known zxid produces the tree of that zxid, and all answers
+ * with that zxid must agree with it. A write with an unknown outcome can have happened only if an unused zxid
+ * is left for it.
  */
 export class TreeMachine implements Machine {
   readonly start: number
@@ -41,7 +41,9 @@ export class TreeMachine implements Machine {
     return f === 'read' || f === 'children' || f === 'sync' || operation.output.error !== null
   }
 
-  /** There may be no free zxid for the operation later, so it may have to be taken earlier. */
+  /**
+   * Always true. An open write may have to be taken early, because no unused zxid may be left for it later.
+   */
   mayNotice(): boolean {
     return true
   }

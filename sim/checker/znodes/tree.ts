@@ -1,8 +1,8 @@
 import type { ZnodeInput, ZnodeOutput } from '../operations.ts'
 
 /**
- * What a client can see of a znode. `createCount` counts all children that were ever created; it names
- * sequential ones.
+ * The visible state of a znode. `createCount` counts all children ever created, and numbers sequential
+ * znodes.
  */
 export interface Node {
   readonly data: string
@@ -22,7 +22,7 @@ export const EMPTY_TREE: Tree = new Map(
 )
 
 const ANY_VERSION = -1
-/** Errors that this model predicts. Others, about rights or arguments, have no effect and are believed. */
+/** Errors that this model predicts. Other errors, about permissions or arguments, are accepted as no-ops. */
 const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY']
 
 /** The effect of an operation on a tree: a new tree and an answer, or the errors that it may end with. */
@@ -60,7 +60,7 @@ export function run(tree: Tree, input: ZnodeInput): Outcome {
   }
 }
 
-/** Whether the outcome is what a client was told. */
+/** Whether the model's outcome matches the answer that the client received. */
 export function agrees(outcome: Outcome, told: ZnodeOutput): boolean {
   if (told.error !== null) return !FORETOLD.includes(told.error) || outcome.errors.includes(told.error)
   if (outcome.errors.length > 0) return false
