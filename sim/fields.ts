@@ -4,7 +4,7 @@ import { anyObject, type Problem, parseOrThrow, type Schema } from '../protocol/
 
 /** A value that does not fit its schema. */
 export class FieldError extends RangeError {
-  /** The path of the value, such as `actions.0.atMs`; empty for the whole. */
+  /** The path of the value, such as `actions.0.atMs`. Empty for the top level. */
   readonly where: string
   readonly what: string
 
@@ -16,10 +16,10 @@ export class FieldError extends RangeError {
 }
 
 /**
- * Checks an object whose schema converts nothing.
+ * Validates an object against a schema that has no conversions.
  *
  * @param name - the path of the value, for the error.
- * @returns the value itself, with the fields that the schema does not know.
+ * @returns the value itself, including fields that the schema does not know.
  * @throws {FieldError} for example `input.key: 1 is not a string`.
  */
 export function checked<Value>(schema: Schema<Value>, value: unknown, name = ''): Value {

@@ -10,12 +10,11 @@ import { ephemeralsOf } from './znode-client/ephemerals.ts'
 const ANSWERED_WITHIN_S = 30
 const READ_WITHIN_S = 60
 /**
- * Effort for the history of one group of keys, in configurations of the search. Nearly all need less than a
- * thousand.
+ * Search limit for the history of one key group, in configurations. Nearly all need fewer than a thousand.
  */
 const CONFIGURATIONS_MAX = 300_000
 
-/** Lets virtual time pass until something holds. Where that takes too long, the run fails with `stuck`. */
+/** Advances virtual time until a condition holds. If that takes too long, the run fails with `stuck`. */
 export async function mustSoon(
   cluster: SimCluster,
   what: string | (() => string),
@@ -28,8 +27,8 @@ export async function mustSoon(
 }
 
 /**
- * Ends the work of all clients: each must get its answers, and every key must be readable. Then everything is
- * looked at once more.
+ * Stops all clients. Each must receive its pending answers, and every key must be readable. Then all
+ * invariants are checked once more.
  */
 export async function finish(cluster: SimCluster): Promise<void> {
   const all = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
@@ -61,7 +60,7 @@ export async function finish(cluster: SimCluster): Promise<void> {
   }
 }
 
-/** Every client has a session that works, and no ephemeral is left of a session that is over. */
+/** Checks that every client has a working session, and that no ended session has left an ephemeral znode. */
 async function finishZnodes(cluster: SimCluster): Promise<void> {
   const { znodeClients, observer } = cluster
   let working = 0
@@ -92,13 +91,13 @@ function describeChains(cluster: SimCluster): string {
   return [...lines, ...(cluster.copies?.describe() ?? [])].join('\n')
 }
 
-/** Checks what the clients of the store saw; null where something has failed before. */
+/** Checks the history of the store's clients. Returns null if the run has already failed. */
 export function checkStore(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
   return failWhereWrong(cluster, 'keys', checkGroups(operationsOf(cluster.history.events)))
 }
 
-/** Checks what the clients of the coordinators' tree saw; null where something has failed before. */
+/** Checks the history of the coordinators' clients. Returns null if the run has already failed. */
 export function checkZnodes(cluster: SimCluster): Verdict | null {
   if (cluster.failure !== null) return null
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
@@ -106,9 +105,7 @@ export function checkZnodes(cluster: SimCluster): Verdict | null {
   return failWhereWrong(cluster, 'znodes', check(operations, { model: 'znodes', limits }))
 }
 
-/**
- * Checks each group of keys by itself, so that a hard one does not use up the effort that the others need.
- */
+/** Checks each key group with its own search limit, so that a hard group does not starve the others. */
 function checkGroups(operations: readonly Operation[]): Verdict {
   const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const groups = keyValueModel.partition(operations)

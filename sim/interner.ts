@@ -11,7 +11,7 @@ export class Interner<Value> {
     return this.#values.length
   }
 
-  /** The number of `text`. `value` stands for it from its first appearance on. */
+  /** Returns the number of `text`. If the text is new, `value` is stored for it. */
   id(text: string, value: Value): number {
     const known = this.#ids.get(text)
     if (known !== undefined) return known
@@ -33,7 +33,7 @@ export class Interner<Value> {
   }
 }
 
-/** Remembers results of a pure function of a number and an object that is shared, never copied. */
+/** Memoizes a pure function of a number and an object. Objects are compared by identity. */
 export class Memo<Key extends object, Result> {
   readonly #known = new WeakMap<Key, Map<number, Result>>()
 

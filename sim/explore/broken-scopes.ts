@@ -1,6 +1,6 @@
 /**
- * The rules that the exploration can leave out of the cores, each with the smallest scope that shows what
- * goes wrong without it.
+ * The protocol rules that the exploration can disable, each with the smallest scope that shows the resulting
+ * bug.
  */
 import type { RuleName } from '../broken/rules.ts'
 import type { ChainScope } from './chain/scope.ts'

@@ -1,19 +1,19 @@
-/** Says how a property is written: `skip` leaves it out, a function replaces its value. */
+/** How to serialize a property: `skip` leaves it out, and a function replaces its value. */
 type PropertyRule = 'skip' | ((value: unknown) => unknown)
 
 export interface CanonicalRules {
   /** Rules by the name of a property, wherever it occurs in the value. */
   readonly properties: Readonly<Record<string, PropertyRule>>
-  /** Returns the content of an object that keeps its state private, and `undefined` for all others. */
+  /** Returns the content of an object that keeps its state private, and `undefined` for any other object. */
   readonly open: (value: object) => unknown
 }
 
 /**
- * Writes a state as text: two states with the same text always behave the same. Every property counts unless
- * a rule names it, so that a new field of a core is never overlooked. For the same reason an object of a
- * class that no rule opens is an error.
+ * Serializes a state, so that two states with the same text always behave the same. Every property is
+ * included unless a rule says otherwise, so a new field of a core is never overlooked. For the same reason,
+ * an instance of a class that `open` does not handle is an error.
  *
- * @throws {TypeError} an object whose content cannot be seen.
+ * @throws {TypeError} an object's content is not accessible.
  */
 export function canonicalText(value: unknown, rules: CanonicalRules): string {
   if (value === null || typeof value === 'number' || typeof value === 'boolean') return String(value)
@@ -23,7 +23,7 @@ export function canonicalText(value: unknown, rules: CanonicalRules): string {
   if (Array.isArray(value)) return `[${value.map((part) => canonicalText(part, rules)).join()}]`
   if (value instanceof Uint8Array) return `<${value.join(' ')}>`
   if (value instanceof Map) {
-    // Pairs keep the order of insertion, because cores iterate in it.
+    // Map entries keep their insertion order, because cores iterate in that order.
     const pairs = [...value].map(
       ([key, part]) => `${canonicalText(key, rules)}>${canonicalText(part, rules)}`,
     )

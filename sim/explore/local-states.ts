@@ -2,9 +2,9 @@ import { Interner } from '../interner.ts'
 
 /** One process of a model, made of a real core: its state, and the effects of events. */
 export interface LocalMachine<Node, Event, Effects, Summary> {
-  /** Makes a process before any event, the same one each time. */
+  /** Creates a process in its initial state, which is the same on every call. */
   create(root: number): Node
-  /** Changes the node, and always in the same way. Every error that it throws is a broken promise. */
+  /** Applies an event to the node, deterministically. Any exception counts as a violation. */
   apply(node: Node, event: Event): Effects
   /** See `canonicalText`. */
   canonical(node: Node): string
@@ -12,7 +12,7 @@ export interface LocalMachine<Node, Event, Effects, Summary> {
   summarize(node: Node): Summary
 }
 
-/** Puts something between a model and its machine, for tests. */
+/** Wraps the machine of a model, for tests. */
 export type Wrap = <Node extends object, Event, Effects, Summary>(
   machine: LocalMachine<Node, Event, Effects, Summary>,
 ) => LocalMachine<Node, Event, Effects, Summary>
@@ -23,7 +23,7 @@ export interface Outcome<Effects> {
   readonly effects: Effects
 }
 
-/** Numbers of local states, and of distinct steps of theirs. */
+/** The number of local states, and of distinct steps between them. */
 export interface Sizes {
   readonly locals: number
   readonly pairs: number
@@ -31,7 +31,7 @@ export interface Sizes {
 
 interface Known<Summary> {
   readonly root: number
-  /** The state from which this one was reached first; -1: it is a beginning. */
+  /** The state from which this one was first reached, or -1 for an initial state. */
   readonly parent: number
   readonly event: number
   readonly summary: Summary
@@ -40,13 +40,13 @@ interface Known<Summary> {
 const LIVE_MAX = 3000
 
 /**
- * The states of single processes. The state of the world has one of them for each process, and the messages
- * between them. Most of its billions of steps do to one process what was done to it before. So each distinct
- * pair of local state and event goes through the core once, and the rest is table look-up.
+ * Caches the states of single processes. A global state consists of one local state per process, and the
+ * messages between them. Most of the billions of global steps repeat a local step that was seen before. So
+ * each distinct pair of local state and event runs through the core once, and is then looked up in a table.
  *
- * The state of a core is mutable and cannot be copied from outside. So a local state is remembered as the
- * events that led to it first, and is made again by handing them to a fresh core. For this reason its text
- * must contain everything: two histories with the same text count as one.
+ * The state of a core is mutable and cannot be copied from outside. So a local state is stored as the events
+ * that first led to it, and is rebuilt by replaying them on a fresh core. Its text must therefore contain
+ * everything: two histories with the same text count as one state.
  */
 export class LocalStates<Node, Event, Effects, Summary> {
   readonly #machine: LocalMachine<Node, Event, Effects, Summary>
@@ -54,7 +54,7 @@ export class LocalStates<Node, Event, Effects, Summary> {
   readonly #events = new Interner<Event>()
   readonly #arrivals = new Map<number, number>()
   readonly #outcomes = new Map<number, Outcome<Effects> | string>()
-  /** Processes that are in a state now. Each of them can be used once. */
+  /** Live process objects, by their current state. Each can be used once, because a step mutates it. */
   readonly #live = new Map<number, Node>()
 
   constructor(machine: LocalMachine<Node, Event, Effects, Summary>) {
@@ -70,12 +70,12 @@ export class LocalStates<Node, Event, Effects, Summary> {
     return this.#intern(node, { root, parent: -1, event: -1 })
   }
 
-  /** Numbers an event. The same text always means the same event. */
+  /** Returns the number of an event. The same text always means the same event. */
   event(text: string, make: () => Event): number {
     return this.#events.find(text) ?? this.#events.id(text, make())
   }
 
-  /** Numbers the arrival of a message, which is an event too. */
+  /** Returns the number of the event in which a message arrives. */
   arrival(from: number, packet: number, make: () => Event): number {
     const key = packet * 256 + from
     const known = this.#arrivals.get(key)
@@ -93,7 +93,7 @@ export class LocalStates<Node, Event, Effects, Summary> {
     return this.#states.value(local).summary
   }
 
-  /** Moves a process by an event. @returns the new state with its effects, or the promise that was broken. */
+  /** Applies an event to a local state. @returns the new state with its effects, or the violation. */
   move(local: number, event: number): Outcome<Effects> | string {
     const key = local * 2 ** 24 + event
     const known = this.#outcomes.get(key)
@@ -142,10 +142,7 @@ export class LocalStates<Node, Event, Effects, Summary> {
   }
 }
 
-/**
- * Shortens the text of a local state to about a hundred bits. There are never more than some millions of
- * them.
- */
+/** Hashes the text of a local state to about a hundred bits. That is enough for a few million states. */
 function digest(text: string): string {
   let [a, b, c, d] = [0x9e3779b9, 0x85ebca6b, 0xc2b2ae35, 0x27d4eb2f]
   for (let i = 0; i < text.length; i++) {

@@ -1,11 +1,11 @@
 interface Queue {
   readonly first: number
   readonly rest: number
-  /** Position of message 0 where it is not first; -1: there is none. */
+  /** Position of message 0 after the first position, or -1 if it does not occur there. */
   readonly zeroAt: number
 }
 
-/** Numbers the contents of FIFO links, which are lists of message numbers. 0 is the empty queue. */
+/** Interns the contents of FIFO links, which are lists of message numbers. 0 is the empty queue. */
 export class Queues {
   readonly #ids = new Map<string, number>([['', 0]])
   readonly #lists: (readonly number[])[] = [[]]
@@ -47,7 +47,7 @@ export class Queues {
     return this.#at(queue).rest
   }
 
-  /** Position of message 0 behind the first position; -1: there is none. */
+  /** Position of message 0 after the first position, or -1 if it does not occur there. */
   zeroAt(queue: number): number {
     return this.#at(queue).zeroAt
   }

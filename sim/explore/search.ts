@@ -1,42 +1,41 @@
 import { Violation } from '../rules/violation.ts'
 import { Visited } from './visited.ts'
 
-/** A promise that an action breaks. */
+/** Thrown when an action violates a guarantee. */
 export class Broken extends Error {}
 
 export interface Wrong {
   readonly message: string
-  /** Actions after this state that make the mistake visible. */
+  /** The actions from this state on that expose the violation. */
   readonly after: readonly number[]
 }
 
-/** A world in which things happen one at a time, in any order. A state is a row of numbers. */
+/** A system whose actions happen one at a time, in any order. A state is a row of numbers. */
 export interface Model {
   readonly width: number
   initial(): Int32Array
   /** Everything that can happen next, always in the same order. */
   actions(state: Int32Array): readonly number[]
   /**
-   * Does one action. `lines` gets what that causes, for people.
+   * Performs one action, and appends a description of its effects to `lines`.
    *
-   * @throws {Broken} or a `Violation`, where the action breaks a promise.
+   * @throws {Broken} or a `Violation`, if the action violates a guarantee.
    */
   act(state: Int32Array, action: number, lines: string[] | null): void
-  /** The state after the last action; where that broke a promise, the state that was reached until then. */
+  /** The state after the last action. If that action threw, the state that it had reached by then. */
   readonly after: Int32Array
   /** Checks what must hold in every state. @returns what does not hold, or null. */
   check(state: Int32Array): Wrong | null
   /**
-   * Whether a state for which `isVisited` holds covers this one. Everything that can happen from here can
-   * then happen from there, with the same consequences, after at most some steps that change nothing that is
-   * checked, and `check` says the same of both. A covered state need not be visited. Absent: no state covers
-   * another.
+   * Whether some visited state covers this one, so that it can be skipped. A state covers another if it
+   * allows all the same runs, perhaps after extra steps that change nothing that is checked, and `check`
+   * gives the same result for both. If absent, no state covers another.
    */
   isCovered?(state: Int32Array, isVisited: (other: Int32Array) => boolean): boolean
   titleOf(action: number): string
 }
 
-/** Does one action. @returns the promise that it breaks, or null. */
+/** Performs one action. @returns the violation that it causes, or null. */
 export function brokenBy(
   model: Pick<Model, 'act'>,
   state: Int32Array,
@@ -60,13 +59,13 @@ export interface SearchLimits {
 
 interface FoundViolation {
   readonly message: string
-  /** The shortest way to the mistake, with one block of lines for each step. */
+  /** The shortest path to the violation, with one block of lines for each step. */
   readonly steps: readonly (readonly string[])[]
 }
 
 const CHUNK_STATES = 1 << 14
 
-/** Rows of numbers, one after the other, stored in pieces so that none is ever copied. */
+/** Rows of numbers, stored in chunks so that growing never copies them. */
 class Rows {
   readonly #width: number
   #chunks: Int32Array[] = []
@@ -110,7 +109,7 @@ class Origins {
     this.#count++
   }
 
-  /** Actions from the beginning to this state. */
+  /** The actions that lead from the initial state to this state. */
   wayTo(state: number): number[] {
     const way: number[] = []
     for (let at = state; at !== 0; at = this.#parents[at] ?? 0) way.push(this.#actions[at] ?? 0)
@@ -119,9 +118,8 @@ class Origins {
 }
 
 /**
- * Visits every state of a model, nearest first. After the steps of one depth all states within it have been
- * seen, so a violation is found by a shortest way. The search knows no clock: `advance` does as much as it is
- * told.
+ * Breadth-first search over all states of a model, so a violation is found by a shortest path. The search has
+ * no clock: the caller decides how much work each call of `advance` does.
  *
  * @example
  * const search = new Search(model, { depthMax: 40, statesMax: 1e6 })
@@ -164,8 +162,7 @@ export class Search {
   }
 
   /**
-   * Number of states that were found and whose consequences were not looked at. 0 at the end means that
-   * nothing is left to visit.
+   * Number of states that were found but not yet expanded. If it is 0 at the end, the search was exhaustive.
    */
   get frontier(): number {
     return this.#level.count - this.#at + this.#next.count
@@ -175,7 +172,7 @@ export class Search {
     return this.#visited.missChance
   }
 
-  /** Nothing more will be visited: everything was, or a bound was reached, or a promise was broken. */
+  /** True once the search has ended: it visited all states, reached a bound, or found a violation. */
   get done(): boolean {
     return this.#stopped || this.violation !== null || this.frontier === 0
   }
@@ -195,7 +192,7 @@ export class Search {
 
   #depth = 0
 
-  /** Goes one step deeper. @returns false at the bound. */
+  /** Moves on to the next depth. @returns false at the depth limit. */
   #descend(): boolean {
     this.#depth++
     this.completeDepth = this.#depth

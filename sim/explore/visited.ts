@@ -1,7 +1,6 @@
 /**
- * The states that were seen so far, by fingerprints of 64 bits: 16 bytes for a state instead of hundreds. Two
- * states may have the same fingerprint, and then the second is taken for the first. `missChance` bounds the
- * probability of that.
+ * The set of visited states, stored as 64-bit fingerprints: 16 bytes per state instead of hundreds. If two
+ * states have the same fingerprint, the second is skipped by mistake. `missChance` bounds that probability.
  */
 export class Visited {
   #low = new Uint32Array(1 << 16)
@@ -12,7 +11,7 @@ export class Visited {
     return this.#size
   }
 
-  /** An upper bound for the probability that any state was taken for another: pairs times 2^-64. */
+  /** An upper bound on the probability of any fingerprint collision: the number of pairs times 2^-64. */
   get missChance(): number {
     return (this.#size * this.#size) / 2 / 2 ** 64
   }

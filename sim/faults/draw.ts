@@ -4,7 +4,7 @@ import { DEFAULT_KINDS, FAULTS_OF_CACHES, type FaultKind, LOSSES_OF_THE_TREE } f
 import type { Environment, Fault, FaultAction, FaultPlan, PartitionShape, Target } from './plan.ts'
 
 export interface DrawOptions {
-  /** Seed of the plan. The other rng of the run are made from it. */
+  /** Seed of the plan. The run's other random number generators are derived from it. */
   readonly seed: number
   readonly durationMs: number
   readonly coordinators: readonly string[]
@@ -19,15 +19,18 @@ export interface DrawOptions {
    */
   readonly kinds?: readonly FaultKind[]
   /**
-   * True: every allowed kind is on, for runs about one fault. Default: false, which turns about half of them
-   * off in each run.
+   * If true, every allowed kind is enabled, for runs that test one fault. Default: false, which disables
+   * about half of the kinds in each run.
    */
   readonly everyKind?: boolean
-  /** True: clients answer reads by themselves, so their pauses and clocks matter, too. Default: false. */
+  /**
+   * True if clients serve reads from their caches, so that their pauses and clocks matter too. Default:
+   * false.
+   */
   readonly clientsCache?: boolean
 }
 
-/** Everything that a fault is drawn from. */
+/** The inputs for drawing a fault. */
 interface DrawContext extends DrawOptions {
   readonly rng: Rng
 }
@@ -36,9 +39,9 @@ interface DrawContext extends DrawOptions {
 const DRIFT_BOUND = 0.1
 
 /**
- * Draws the faults of a run by swarm testing (Groce et al., 2012): a run in which everything goes wrong at
- * once hides what a single kind of fault would have shown. So each seed turns about half of the kinds off,
- * and uses the others at rates of its own. The environment (latencies, disks, clocks) is drawn, too.
+ * Draws the faults of a run by swarm testing (Groce et al., 2012). A run with all kinds of faults at once
+ * hides bugs that a single kind would expose. So each seed disables about half of the kinds, and draws its
+ * own rates for the others. The environment (latencies, disks, clocks) is drawn too.
  *
  * @example
  * const plan = drawFaults(new Rng(7).fork('faults'), { seed: 7, durationMs: 60_000, ...names })
@@ -48,7 +51,7 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
   const allowed = (options.kinds ?? DEFAULT_KINDS).filter(
     (kind) => options.clientsCache === true || !FAULTS_OF_CACHES.includes(kind),
   )
-  // Each kind has rng of its own, so that leaving one out changes nothing about the others.
+  // Each kind has its own rng, so that leaving one kind out does not change the others.
   const calm = rng.chance(0.04) && options.everyKind !== true
   const drawn = allowed.filter((kind) => !calm && rng.fork(`on ${kind}`).chance(0.5))
   const kinds =
@@ -66,14 +69,15 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
 }
 
 /**
- * This share of the runs may lose the coordinators' tree, unless the kinds were named. Nothing else about
- * that tree can be checked in such a run.
+ * Share of the runs that may lose the coordinators' tree, unless the kinds were named explicitly. It is
+ * small, because such a run can check nothing else about the tree.
  */
 const LOSS_SHARE = 1 / 6
 
 /**
- * Keeps at most one loss of the tree. The session timeout stays as it is then, because the simulated operator
- * does not wait for leases that are longer than the restored tree knows (OPERATIONS, Settings).
+ * Keeps at most one kind that loses the tree. With such a kind, the session timeout must not change, because
+ * the simulated operator does not wait for leases that are longer than the restored tree's timeout
+ * (OPERATIONS, Settings).
  */
 function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
   const losses = drawn.filter((kind) => LOSSES_OF_THE_TREE.includes(kind))
@@ -82,7 +86,7 @@ function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): rea
   return drawn.filter((kind) => kind === loss || !barred.includes(kind))
 }
 
-/** Mean time between two actions of a kind, in milliseconds: from frequent to rare. */
+/** Range of the mean time between two faults of a kind, in milliseconds. */
 const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   crash: [3_000, 40_000],
   'crash-pair': [8_000, 60_000],
@@ -273,7 +277,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'bit-rot': (context) => ({
     type: 'bit-rot',
     target: context.rng.chance(0.8) ? anyServer(context) : inEnsemble(context),
-    // The server is down long enough to be replaced. Otherwise the nemesis spares it.
+    // The server must stay down long enough to be replaced, or the nemesis skips the fault.
     downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
   }),
   'clock-rate': (context) => ({
@@ -366,13 +370,14 @@ function moveHead({ rng, chains, servers }: DrawContext): Fault {
   const target: Target = rng.chance(0.8)
     ? { role: rng.pick(['middle', 'tail'] as const), chain }
     : { role: 'process', name: rng.pick(servers) }
-  // A head holds writes back for a second. If it is cut off for longer, it may be overtaken.
+  // A head pauses writes for one second during a rotation. If it is cut off for longer, the chain may move on
+  // without it.
   const cut = rng.chance(0.4) && { cutMs: 1_200 + rng.below(800) }
   const crash = rng.chance(0.2) && { crashes: { role: rng.pick(['head', 'middle', 'tail'] as const), chain } }
   return { type: 'move-head', target, chain, ...cut, ...crash }
 }
 
-/** The tail matters most, because all others ask it. */
+/** Prefers the tail, because all other replicas query it. */
 const whomToDrain = (context: DrawContext): Target =>
   context.rng.chance(0.6) ? inChain(context, 'tail') : anyServer(context)
 
@@ -383,7 +388,7 @@ function drawShape(context: DrawContext): PartitionShape {
   const type = rng.pick(['halves', 'alone', 'alone', 'control', 'bridge', 'leader'] as const)
   if (type === 'halves') return { type, share, order }
   if (type === 'control') return { type, target: anyServer(context) }
-  // A leader that was deposed hears of it last, while its clients still reach it.
+  // A deposed leader that is cut off does not learn of its successor, but its clients still reach it.
   if (type === 'leader') return { type: 'alone', target: { role: 'leader' }, clientsToo: false }
   if (type === 'bridge') return { type, over: anyNode(context), share, order }
   return { type, target: anyNode(context), clientsToo: rng.chance(0.5) }
@@ -425,7 +430,7 @@ function drawEnvironment(
  */
 function drawRate(rng: Rng): number {
   const most = 0.47 * DRIFT_BOUND
-  // Errors show at the extremes.
+  // Prefer the extreme rates, because they expose bugs.
   const off = rng.chance(0.4) ? rng.pick([-1, 1]) : 2 * rng.fraction() - 1
   return roughly(1 + most * off)
 }
@@ -433,7 +438,7 @@ function drawRate(rng: Rng): number {
 /** Rounds to few digits, so that a plan is easy to read. */
 const roughly = (value: number) => Math.round(value * 10_000) / 10_000
 
-/** Draws the scene of `OldLeader`. */
+/** Draws the parameters of the `OldLeader` scenario. */
 export function drawOldLeader(rng: Rng): Fault {
   return {
     type: 'old-leader',

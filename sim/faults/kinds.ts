@@ -46,8 +46,8 @@ export const FAULT_KINDS = {
 export type FaultKind = keyof typeof FAULT_KINDS
 
 /**
- * Kinds beyond what the store promises to survive. They are used only by name, in runs that expect to see the
- * stated promises broken.
+ * Faults that the store does not promise to survive. They are used only if named, in runs that expect a
+ * violation.
  */
 export const BEYOND_PROMISES: readonly FaultKind[] = ['drift-beyond', 'override']
 
@@ -73,7 +73,7 @@ export const CHANGES_OF_MEMBERS: readonly FaultKind[] = [
 
 export const MOVES_OF_SLOTS: readonly FaultKind[] = ['slot-moves', 'scale-chains']
 
-/** Kinds that take the coordinators' tree away, so that only the store can be checked. */
+/** Kinds that lose the coordinators' tree, so that only the store can be checked. */
 export const LOSSES_OF_THE_TREE: readonly FaultKind[] = ['coordinators-emptied', 'coordinators-restored']
 
 /**
@@ -95,10 +95,10 @@ export const DEFAULT_KINDS: readonly FaultKind[] = ALL_KINDS.filter((kind) => !B
 const isKind = (name: string): name is FaultKind => Object.hasOwn(FAULT_KINDS, name)
 
 /**
- * Reads `--faults`: names with commas, `none`, or `all` (those that the store promises to survive). `-name`
- * removes one, from `all` where nothing else is named.
+ * Parses `--faults`: a comma-separated list of names, `none`, or `all` (the faults that the store promises to
+ * survive). `-name` removes a kind; if no kind is added, it is removed from `all`.
  *
- * @throws {RangeError} a name is no kind. The message lists the kinds.
+ * @throws {RangeError} a name is unknown. The message lists the kinds.
  *
  * @example
  * parseFaults('crash,pause') // ['crash', 'pause']

@@ -1,8 +1,7 @@
 import type { Network } from '../kernel/network.ts'
 
 /**
- * Cuts and delays that may overlap: an ordered pair of processes is whole again when the last of them has
- * ended.
+ * Tracks overlapping cuts and delays. A link between two processes recovers when the last of them has ended.
  */
 export class LinkFaults {
   readonly #network: Network

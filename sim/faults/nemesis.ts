@@ -14,21 +14,22 @@ import {
 } from './plan.ts'
 import { allServersAreThere, leaderOf, mayLose, resolve } from './targets.ts'
 
-/** An operator looks at this interval whether a disk may be emptied. */
+/** Interval at which the simulated operator checks whether a disk may be wiped. */
 const OPERATOR_MS = 200
 /**
- * At most moments nobody asks the tail. A fault that strikes an asker looks for one at this interval, for at
- * most `ASKER_WITHIN_MS`.
+ * A version query is rarely pending. So a fault that targets a replica with one polls at this interval, for
+ * at most `ASKER_WITHIN_MS`.
  */
 const ASKER_MS = 0.5
 const ASKER_WITHIN_MS = 2_000
-/** A move of slots lasts longer, so an ambush looks for one less often. */
+/** Poll interval of an ambush. A slot move lasts longer than a query, so it can poll less often. */
 const AMBUSH_MS = 10
 
 /**
- * Does to a cluster what a plan says, at the planned times, and ends all faults with `heal`. Every fault is
- * one line of the trace. Faults may overlap: a process is up again when the last crash allows it, a link is
- * whole when the last cut has ended. Each action can be left out of the plan without an effect on the others.
+ * The fault injector. It applies the faults of a plan to a cluster at the planned times, and `heal` ends them
+ * all. Every fault is one line of the trace. Faults may overlap: a process restarts when its last crash is
+ * over, and a link recovers when its last cut has ended. Removing an action from the plan does not affect the
+ * others.
  *
  * @example
  * const nemesis = new Nemesis(cluster, plan)
@@ -63,7 +64,7 @@ export class Nemesis {
     this.#links = new LinkFaults(cluster.network)
   }
 
-  /** Sets the clocks of the environment, and plans every action from now on. */
+  /** Sets the clock rates from the plan, and schedules all its actions relative to now. */
   begin(): void {
     const { environment, actions } = this.#plan
     for (const [name, rate] of Object.entries(environment.clockRates))
@@ -71,7 +72,10 @@ export class Nemesis {
     for (const action of actions) this.#after(action.atMs, () => this.do(action))
   }
 
-  /** Does one action now, whatever its time, for a visitor who clicks on it. */
+  /**
+   * Performs one action now, ignoring its planned time. For a user who clicks on a fault in the teaching
+   * page.
+   */
   do(action: FaultAction): void {
     if (this.#healing || (this.#hasOldCopy && !AFTER_AN_OLD_COPY.includes(action.kind))) return
     this.#cluster.note(describeAction(action))
@@ -87,9 +91,9 @@ export class Nemesis {
   }
 
   /**
-   * Ends all faults: links are whole, disks have room and their usual speed, processes run, and nobody is
-   * drained. Clocks keep rates within the bound, and others get the rate 1. Rotten disks are emptied as soon
-   * as the rule allows it (see `healed`). From now on the cluster must make progress.
+   * Ends all faults: links work, disks have space and normal speed, processes run, and no server is drained.
+   * Clock rates within the bound stay, and the others are reset to 1. Corrupt disks are wiped as soon as that
+   * is safe (see `healed`). From now on the cluster must make progress.
    */
   heal(): void {
     if (this.#healing) return
@@ -100,7 +104,7 @@ export class Nemesis {
     this.#links.end()
     this.#cluster.harshRaft(null)
     this.#cluster.giveAddressesAway(false)
-    // Coordinators that were restored from an old copy may know of a drain that had ended.
+    // Coordinators that were restored from an old backup may still have a drain that had already ended.
     for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
     this.#cluster.scale(null)
     const beyond = this.#plan.kinds.includes('drift-beyond')
@@ -208,7 +212,7 @@ export class Nemesis {
     }
   }
 
-  /** Only one such scene runs at a time, because it has several steps. */
+  /** Runs the `OldLeader` scenario. Only one runs at a time, because it has several steps. */
   #oldLeader(fault: OldLeaderFault): void {
     if (this.#play?.over === false) return
     this.#play = new OldLeader(
@@ -229,7 +233,7 @@ export class Nemesis {
     return clients.length === 0 ? null : (clients[index % clients.length] ?? null)
   }
 
-  /** Does a fault to one process. */
+  /** Applies a fault to one process. */
   #toOne(fault: Extract<Fault, { readonly target: Target }>): void {
     const name = this.#who(fault.target)
     const process = name === null ? null : this.#cluster.process(name)
@@ -267,11 +271,11 @@ export class Nemesis {
         this.#cluster.drain(name)
         return this.#hold(this.#drained, name, fault.forMs, () => this.#cluster.undrain(name))
       default:
-        return // `one-way` strikes links
+        return // `one-way` affects links, not a process
     }
   }
 
-  /** Where several faults hold the same thing, the last one to end releases it. */
+  /** Applies a fault for `forMs`. If faults on the same target overlap, only the last to end calls `end`. */
   #hold(holds: Map<string, number>, name: string, forMs: number, end: () => void): void {
     holds.set(name, (holds.get(name) ?? 0) + 1)
     this.#after(forMs, () => {
@@ -285,7 +289,7 @@ export class Nemesis {
     })
   }
 
-  // Lives.
+  // Crashes and restarts.
 
   #crashAll(names: readonly (string | null)[], downMs: readonly number[]): void {
     names.forEach((name, i) => {
@@ -293,13 +297,16 @@ export class Nemesis {
     })
   }
 
-  /** This happens once in a run: no copy may be restored that was made before the coordinators were lost. */
+  /**
+   * Loses the coordinators' disks. This happens only once in a run, because a backup from before an earlier
+   * loss must not be restored.
+   */
   #loseCoordinators(copied: 'disks' | 'nothing', copyAgeMs: number, downMs: number): void {
     if (this.#hasLostCoordinators) return
     this.#hasLostCoordinators = true
     const putBack = this.#cluster.copyCoordinators(copied)
     const [chain] = this.#cluster.chains
-    // Changes the chains, so that the copy is old.
+    // Drain a server, so that the chains change and the backup becomes outdated.
     if (copied === 'disks' && chain !== undefined)
       this.#toOne({ type: 'drain', target: { role: 'tail', chain }, forMs: copyAgeMs / 2 })
     const lose = () => {
@@ -307,7 +314,8 @@ export class Nemesis {
       this.#hasOldCopy = copied === 'disks'
       this.#coordinatorOutage(downMs)
       putBack()
-      // Their disks are new. To empty one of them later would lose what its ensemble counts on.
+      // The disks were replaced, so none is corrupt. Wiping one later would lose data that the ensemble
+      // relies on.
       for (const { name } of this.#cluster.view.coordinators) this.#rotten.delete(name)
     }
     this.#after(copyAgeMs, lose)
@@ -334,7 +342,7 @@ export class Nemesis {
     const untilUs = this.#downUntilUs.get(name)
     if (untilUs === undefined || untilUs > this.#cluster.scheduler.nowUs) return
     this.#downUntilUs.delete(name)
-    // The process tries to start and refuses its log. From then on it stays down.
+    // The process tries to start and rejects its corrupt log. From then on it stays down.
     if (this.#cluster.process(name)?.alive === false) this.#cluster.start(name)
   }
 
@@ -348,7 +356,7 @@ export class Nemesis {
     )
   }
 
-  /** The rng of one fault depend on the seed and the moment only, not on what other faults have thrown. */
+  /** The rng of a fault depends only on the seed and the time, not on what other faults have drawn. */
   #rng(name: string): Rng {
     return new Rng(this.#plan.seed).fork(`${name} ${this.#cluster.scheduler.nowUs}`)
   }
@@ -425,7 +433,7 @@ export class Nemesis {
   }
 
   /**
-   * A process reacts to a full disk by itself. It takes part again after there is room and it was restarted.
+   * Fills a disk. The process handles that by itself, and rejoins after space is freed and it is restarted.
    */
   #fullDisk(name: string, { forMs, downMs }: Extract<Fault, { type: 'full-disk' }>): void {
     const disk = this.#cluster.disk(name)
@@ -438,8 +446,8 @@ export class Nemesis {
   }
 
   /**
-   * A server dies, is replaced in its chains, and finds its log rotten when it starts again. A coordinator
-   * stays away until the faults are over.
+   * A server crashes, is replaced in its chains, and finds its log corrupt when it restarts. A coordinator
+   * stays down until the faults are over.
    */
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return
@@ -462,7 +470,7 @@ export class Nemesis {
     this.#cluster.note(`bit-rot spares ${name}: what it holds is held by nobody else for certain`)
   }
 
-  /** The process has found the damage meanwhile, and did not start. */
+  /** Wipes a disk, after its process has detected the corruption and refused to start. */
   #empty(name: string): void {
     if (!this.#rotten.delete(name)) return
     this.#cluster.process(name)?.crash()
@@ -472,8 +480,8 @@ export class Nemesis {
   }
 
   /**
-   * Empties rotten disks after the faults: those of servers at once, that of a coordinator as soon as all
-   * others are up and one of them leads (see `mayLose`).
+   * Wipes corrupt disks after the faults have ended. A server's disk is wiped at once. A coordinator's is
+   * wiped when all other coordinators are up and have a leader (see `mayLose`).
    */
   #emptyRottenDisks(): void {
     for (const name of [...this.#rotten]) {

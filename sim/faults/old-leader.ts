@@ -5,7 +5,7 @@ import { leaderOf } from './targets.ts'
 
 export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
-/** The faults that the nemesis makes for this scene, and ends when it heals. */
+/** The faults that the nemesis provides for this scenario. It ends them when it heals the cluster. */
 interface OldLeaderTools {
   readonly cluster: FaultTarget
   after(ms: number, run: () => void): void
@@ -15,8 +15,8 @@ interface OldLeaderTools {
 }
 
 /**
- * The scene looks at this interval. It is shorter than the way of a message, so that the first message of a
- * new leader can still be caught.
+ * Poll interval of the scenario. It is shorter than a message's latency, so that the first message of a new
+ * leader can still be blocked.
  */
 const LOOK_MS = 0.2
 const TAIL_WITHIN_MS = 600
@@ -25,14 +25,15 @@ const HELD_WITHIN_MS = 1_000
 const STALLED = 10_000
 
 /**
- * A scene that needs Raft's rules about old entries. Random faults hardly ever lead to it:
+ * A scripted scenario that tests Raft's rules about entries of old terms. Random faults hardly ever produce
+ * it:
  *
- * 1. A leader A is cut off while clients go on, so it holds entries of its term that nobody else has.
- * 2. The others elect C. Either C commits something in its term while A has the longer log (Raft §5.4.1), or
- *    no message of C as a leader reaches anybody (Raft Figure 8).
- * 3. C is cut off, and A returns to as many members as it needs for a majority.
+ * 1. A leader A is cut off while clients keep writing, so only A holds some entries of its term.
+ * 2. The others elect C. Either C commits an entry in its term while A has the longer log (Raft §5.4.1), or
+ *    none of C's messages as leader reaches another member (Raft Figure 8).
+ * 3. C is cut off, and A is reconnected to just enough members for a majority.
  * 4. In Figure 8, A's disk stalls: a majority holds A's old entries before A's own disk holds what A appended
- *    in its new term. At that moment A crashes, and comes back where C is.
+ *    in its new term. At that moment A crashes, and restarts on C's side of the partition.
  */
 export class OldLeader {
   readonly #tools: OldLeaderTools
@@ -76,7 +77,7 @@ export class OldLeader {
     this.#when(isReady, ELECTED_WITHIN_MS, () => this.#return(a, this.#leaderAbove(term)))
   }
 
-  /** Connects A to no more members than it needs. */
+  /** Reconnects A to just enough members for a majority. */
   #return(a: string, c: string | null): void {
     if (c === null) return this.#end()
     this.#tools.cluster.note(`old leader ${a} returns, ${c} is cut off`)
@@ -90,7 +91,7 @@ export class OldLeader {
         ELECTED_WITHIN_MS,
         () => this.#end(),
       )
-    // The vote for itself is the last write that A's disk finishes in time.
+    // A's vote for itself is the last write that its disk finishes before it stalls.
     const hasVoted = () => this.#raft(a)?.role.type === 'candidate' && this.#isDurable(a)
     this.#when(
       () => hasVoted() || this.#leaderAbove(term) === a,
@@ -109,7 +110,9 @@ export class OldLeader {
     )
   }
 
-  /** All helpers hold what A appended in its new term. A's own disk does not hold it yet. */
+  /**
+   * Called when the rest of A's majority holds what A appended in its new term, but A's own disk does not.
+   */
   #spread(a: string, majority: readonly string[]): void {
     const isSpread = () => {
       const raft = this.#raft(a)
@@ -140,7 +143,7 @@ export class OldLeader {
     this.over = true
   }
 
-  /** Splits the coordinators: these hear each other, and the others hear each other. */
+  /** Partitions the coordinators into `side` and the rest. */
   #only(side: readonly string[]): void {
     const others = this.#names.filter((name) => !side.includes(name))
     this.#cutPairs(
@@ -153,7 +156,7 @@ export class OldLeader {
     )
   }
 
-  /** Replaces all earlier cuts at one moment, so that no message passes between the two. */
+  /** Replaces all earlier cuts atomically, so that no message slips through in between. */
   #cutPairs(pairs: readonly [string, string][]): void {
     this.#tools.cut(pairs)
     this.#tools.restore(this.#pairs)

@@ -1,8 +1,7 @@
 import { checkedPlan, type FaultPlan } from './plan.ts'
 
 /**
- * Writes a plan as text. The command that repeats a run, the teaching page and regressions keep plans in this
- * form.
+ * Serializes a plan as JSON. The replay command, the teaching page and the regression tests use this form.
  */
 export const planToJson = (plan: FaultPlan): string => {
   const { actions, ...rest } = plan
@@ -12,9 +11,9 @@ export const planToJson = (plan: FaultPlan): string => {
 }
 
 /**
- * Reads the text of a plan, from `planToJson` or written by hand.
+ * Parses a plan, from `planToJson` or written by hand.
  *
- * @throws {RangeError} the text is no plan. The message names the field and the values that it may have.
+ * @throws {RangeError} the text is not a valid plan. The message names the field and its allowed values.
  */
 export function planFromJson(text: string): FaultPlan {
   let data: unknown

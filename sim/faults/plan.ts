@@ -1,6 +1,6 @@
 /**
- * Everything that a run does to its cluster, as data that can be stored, repeated and shrunk. The
- * schemas below are the types, and they check a plan that somebody has written by hand.
+ * A fault plan: all faults of a run, as data that can be stored, replayed and shrunk. The schemas below
+ * define the types, and validate hand-written plans.
  */
 import * as v from 'valibot'
 import { byName, count, type Parsed } from '../../protocol/json.ts'
@@ -10,21 +10,21 @@ import { ALL_KINDS, LOSSES_OF_THE_TREE } from './kinds.ts'
 /** A process, named directly or by its role at the moment when the fault strikes. */
 const target = v.variant('role', [
   v.object({ role: v.literal('process'), name: text }),
-  // Positions in the newest configuration of this chain. Where nobody has it, the fault strikes nobody.
+  // Positions in the newest configuration of this chain. If no server has the position, the fault is skipped.
   v.object({ role: v.literal('head'), chain: text }),
   v.object({ role: v.literal('middle'), chain: text }),
   v.object({ role: v.literal('tail'), chain: text }),
   v.object({ role: v.literal('joiner'), chain: text }),
-  // A replica of this chain that waits for an answer about the newest committed version. Where none waits,
-  // the fault strikes nobody.
+  // A replica of this chain that waits for the reply to a version query. If there is none, the fault is
+  // skipped.
   v.object({ role: v.literal('asker'), chain: text }),
-  // The head of this chain that has yielded, and has not heard yet that the chain has rotated.
+  // The head of this chain that has yielded its position, but has not yet learned that the chain has rotated.
   v.object({ role: v.literal('yielder'), chain: text }),
   // The coordinators' leader, a follower, or the coordinator that runs the manager.
   v.object({ role: v.literal('leader') }),
   v.object({ role: v.literal('follower') }),
   v.object({ role: v.literal('manager') }),
-  // While slots move: the manager, or the head of the chain that gives or gets them.
+  // During a slot move: the manager, or the head of the source or the destination chain.
   v.object({ role: v.literal('mover'), part: v.picklist(['manager', 'from', 'to']) }),
   // The client with this number, modulo the number of clients.
   v.object({ role: v.literal('client'), index: count }),
@@ -45,13 +45,10 @@ const shape = v.variant('type', [
 ])
 export type PartitionShape = Parsed<typeof shape>
 
-/** The network between coordinators, as `HarshModel` describes it. */
+/** Faults of the network between coordinators. See `HarshModel`. */
 const harsh = v.object({ duplicate: share, late: share, lateUs: amount, lose: share })
 
-/**
- * One thing that is done to the cluster. A fault that lasts has its own duration, so that each action can be
- * left out by itself.
- */
+/** One fault. A lasting fault carries its own duration, so that each action can be removed independently. */
 const fault = v.variant('type', [
   // All targets crash at the same moment, and each starts again after its own time.
   v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(amount) }),
@@ -73,8 +70,8 @@ const fault = v.variant('type', [
   // The coordinators' disks are copied now, and the copy is restored after this time.
   v.object({ type: v.literal('coordinators-restored'), copyAgeMs: amount, downMs: amount }),
   v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: amount }),
-  // See `OldLeader`. The fields say how many requests fill the old leader's log, and what its successor does
-  // before it is cut off.
+  // See `OldLeader`. The fields give the number of requests that fill the old leader's log, and what the next
+  // leader does before it is cut off.
   v.object({
     type: v.literal('old-leader'),
     meanwhile: v.picklist(['commits', 'nothing']),
@@ -83,16 +80,16 @@ const fault = v.variant('type', [
   }),
   v.object({ type: v.literal('add-server') }),
   v.object({ type: v.literal('drain'), target, forMs: amount }),
-  // Each chain is to have so many members for a while.
+  // Changes the replication factor of all chains for a while.
   v.object({ type: v.literal('scale'), replicas: positive, forMs: amount }),
-  // A share of all slots, around one whose keys are in use, is to belong to this chain. `from` chooses that
-  // one. The order is taken back after some time if it has not been carried out by then.
+  // Moves a share of all slots to the chain `to`. The range surrounds a slot whose keys are in use, which
+  // `from` selects. The order is cancelled if it is not done after `forMs`.
   v.object({ type: v.literal('move-slots'), to: text, from: share, share, forMs: amount }),
   v.object({ type: v.literal('scale-chains'), chains: positive }),
-  // The target crashes as soon as there is one, and a moment more has passed.
+  // Waits until some process has the target's role, and crashes it `afterMs` later.
   v.object({ type: v.literal('ambush'), target, afterMs: amount, downMs: amount }),
-  // The target becomes the head of the chain, if it is a member. At the moment of the rotation, the old head
-  // may be cut off from all but clients, and a process may crash.
+  // The target becomes the head of the chain, if it is a member. During the rotation, the old head may be cut
+  // off from everything except clients, and a process may crash.
   v.object({
     type: v.literal('move-head'),
     target,
@@ -139,7 +136,7 @@ export type FaultPlan = Parsed<typeof plan> & {
   readonly storm?: true
 }
 
-/** Checks a plan that was read as JSON. @throws {RangeError} it names the field and what may be there. */
+/** Validates a plan that was parsed from JSON. @throws {RangeError} with the field and its allowed values. */
 export function checkedPlan(data: unknown, where: string): FaultPlan {
   const read = checked(plan, data, where)
   for (const [i, { fault: done }] of read.actions.entries())
@@ -170,15 +167,14 @@ function describeTarget(target: Target): string {
   return 'chain' in target ? `${target.role} of ${target.chain}` : target.role
 }
 
-/** Says which promises hold in a run with this plan. */
+/** Returns which guarantees hold in a run with this plan. */
 export const promisesOf = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
   /** Strong reads are linearizable, and the observer may check leases. */
   leasesHold: !kinds.includes('drift-beyond'),
   /** No acknowledged write is ever lost. */
   writesStay: !kinds.includes('override'),
   /**
-   * The coordinators' tree never goes back. Otherwise only what the data servers know of it is restored in
-   * the end.
+   * The coordinators' tree is never rolled back. If false, only the part that data servers know is restored.
    */
   treeStays: !kinds.some((kind) => LOSSES_OF_THE_TREE.includes(kind)),
 })

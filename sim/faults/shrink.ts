@@ -5,24 +5,23 @@ interface ShrinkOptions {
   readonly runsMax?: number
 }
 
-/** Least duration of a run. */
+/** Minimum duration of a run. */
 const DURATION_MS_MIN = 500
 
 interface Shrunk {
   readonly plan: FaultPlan
   readonly runs: number
-  /** False: the greatest number of runs ended the search. */
+  /** False if the search stopped at `runsMax`, so that a smaller plan may exist. */
   readonly smallest: boolean
 }
 
 /**
- * Makes a failing plan small. It leaves out actions by delta debugging (Zeller & Hildebrandt, 2002: in
- * halves, in quarters, at last one at a time), then shortens the run, then removes clients, and begins again
- * while anything of that helps. It stops as soon as no action is left. A run is a function of its plan, so
- * each try is one run and its answer is final.
+ * Shrinks a failing plan. It removes actions by delta debugging (Zeller & Hildebrandt, 2002: halves, then
+ * quarters, finally single actions), then shortens the run, then removes clients. It repeats this while the
+ * plan gets smaller, or until no action is left. Runs are deterministic, so each candidate is run once.
  *
- * @param stillFails - runs a plan. @returns true where it fails in the way that is looked for.
- * @returns the smallest failing plan that was found; the plan itself where nothing can be left out.
+ * @param stillFails - runs a plan, and returns true if it shows the same failure.
+ * @returns the smallest failing plan that was found, or the original if nothing can be removed.
  *
  * @example
  * const { plan } = await shrink(failing, async (plan) => (await run(plan)).failure?.kind === 'invariant')
@@ -70,10 +69,7 @@ class Trial {
   }
 }
 
-/**
- * Tries to do without each of n parts (ddmin). Where every part is needed, it continues with twice as many
- * parts.
- */
+/** Tries to remove each of n parts of the actions (ddmin). If every part is needed, it doubles n. */
 async function dropActions(trial: Trial): Promise<void> {
   let parts = 1
   while (trial.best.actions.length > 0 && !trial.over) {

@@ -4,9 +4,9 @@ import type { FaultKind } from './kinds.ts'
 import type { Environment, Fault, FaultAction, FaultPlan, Target } from './plan.ts'
 
 /**
- * Draws a storm of elections. The run has only coordinators and clients of their tree, and several faults in
- * the time of one election, so that leaders fall with uncommitted entries of different lengths and terms, and
- * return. In a whole cluster elections are rare, and uncommitted entries are rarer.
+ * Draws an election storm: a run with only coordinators and their clients, and several faults per election.
+ * Leaders then fail with uncommitted entries of different lengths and terms, and come back. In a normal run,
+ * elections are rare and uncommitted entries are rarer.
  */
 export function drawStorm(rng: Rng, options: DrawOptions): FaultPlan {
   const context: DrawContext = {
@@ -19,7 +19,7 @@ export function drawStorm(rng: Rng, options: DrawOptions): FaultPlan {
   const type = scenes.pick(['scenes', 'scenes', 'scenes', 'echoes', 'trouble'] as const)
   const actions =
     type === 'scenes' ? drawScenes(scenes, durationMs) : type === 'echoes' ? drawEchoes(scenes, options) : []
-  // Scenes need some quiet. Without scenes there is none.
+  // Scripted scenarios need quiet periods, so random faults are rare in a run that has them.
   actions.push(...drawTrouble(context, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
   actions.sort((a, b) => a.atMs - b.atMs)
   const environment = drawEnvironment(rng.fork('environment'))
@@ -35,9 +35,7 @@ interface DrawContext {
   readonly durationMs: number
 }
 
-/**
- * Time between the beginnings of two scenes. A scene that begins while another one is under way is left out.
- */
+/** Time between the starts of two scenarios. A scenario is skipped if another is still running. */
 const SCENE_MS = [500, 4_000] as const
 
 function drawScenes(rng: Rng, durationMs: number): FaultAction[] {
@@ -49,8 +47,8 @@ function drawScenes(rng: Rng, durationMs: number): FaultAction[] {
 
 function drawScene(rng: Rng, atMs: number): FaultAction[] {
   if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: drawOldLeader(rng) }]
-  // The leader sleeps while others are elected and commit. When it wakes up, requests of its clients reach it
-  // before that news does (Raft §8).
+  // The leader is paused while another is elected and commits. When it resumes, its clients' requests reach
+  // it before it learns of the new leader (Raft §8).
   const target: Target = { role: 'leader' }
   const asleepMs = rng.scale(400, 2_500)
   const shape = { type: 'alone', target, clientsToo: false } as const
@@ -62,9 +60,8 @@ function drawScene(rng: Rng, atMs: number): FaultAction[] {
 }
 
 /**
- * Most messages between coordinators arrive a second time, late, while clients go from one member to the
- * next. So a request that was forwarded for a session comes back when the session belongs to another
- * connection.
+ * Duplicates and delays most messages between coordinators, while clients move from one member to the next.
+ * So a forwarded request arrives again after its session has moved to another connection.
  */
 function drawEchoes(rng: Rng, { coordinators, clients, durationMs }: DrawOptions): FaultAction[] {
   const lateUs = rng.scale(200_000, 3_000_000)
@@ -101,7 +98,7 @@ function anyOf({ rng, names }: DrawContext): Target {
   return rng.chance(0.55) ? { role: 'leader' } : { role: 'process', name: rng.pick(names) }
 }
 
-/** Shorter than an election, or as long as a few elections. */
+/** Draws the duration of a fault: from less than one election to a few elections. */
 const forMs = ({ rng }: DrawContext) => rng.scale(20, 3_000)
 
 const FAULTS: { readonly [K in (typeof TROUBLE)[number]]: (context: DrawContext) => Fault } = {

@@ -5,7 +5,10 @@ import { type FaultTarget, presentChain } from '../cluster-faults.ts'
 import type { ClusterView } from '../observer/view.ts'
 import type { Target } from './plan.ts'
 
-/** Finds the process that a symbolic target means now. Null: there is none, so the fault does not strike. */
+/**
+ * Finds the process that a symbolic target refers to now. Returns null if there is none: the fault is
+ * skipped.
+ */
 export function resolve(cluster: FaultTarget, target: Target): string | null {
   switch (target.role) {
     case 'process':
@@ -68,10 +71,10 @@ function memberAt(
 }
 
 /**
- * Whether an old copy of the coordinators' disks may be restored now. Restored coordinators know the sessions
- * and members of that time again. A data server that was given up since then, and has not heard of it, would
- * get its lease back; and a server that is away may be the only one with the newest data. So all data servers
- * must be there (docs/OPERATIONS.md, Data directories). A valid lease shows it; a tree may lag behind.
+ * Whether an old backup of the coordinators' disks may be restored now. That requires all data servers to be
+ * present (docs/OPERATIONS.md, Data directories). The backup brings back old sessions and members, so a
+ * server that was removed since then, and does not know it, would get its lease back. And an absent server
+ * may be the only one with the newest data. Presence is judged by a valid lease, because a tree may be stale.
  */
 export function allServersAreThere(cluster: FaultTarget): boolean {
   const { view } = cluster
@@ -86,16 +89,16 @@ export function allServersAreThere(cluster: FaultTarget): boolean {
 }
 
 /**
- * Whether the content of a process's disk may be lost for good. Only data that others certainly hold may go:
+ * Whether a process's disk may be lost permanently. That is allowed only if other processes surely have its
+ * data:
  *
- * - The disk of a server that is down may go once no configuration names the server: then the serving members
- *   hold everything that was ever committed. While it is named, it may become the last serving member a
- *   moment later, although its disk is gone already, because its session outlives it. Only one such disk may
- *   go at a time.
- * - The disk of a coordinator may go while no other one is rotten. The coordinator stays down until the
- *   faults are over, and its disk is emptied only when all others are up and one of them leads. A member with
- *   an empty disk has forgotten what it confirmed, and might elect one that lacks it (docs/OPERATIONS.md,
- *   Losing coordinators).
+ * - A stopped server's disk may be lost once no configuration lists the server. The serving members then hold
+ *   all committed entries. While it is listed, its session outlives it, so it could become the last serving
+ *   member although its disk is gone. Only one such disk may be lost at a time.
+ * - A coordinator's disk may be lost while no other one is corrupt. The coordinator stays down until the
+ *   faults are over, and its disk is wiped only when all others are up and have a leader. A member with an
+ *   empty disk has forgotten what it acknowledged, and might elect a leader that lacks it
+ *   (docs/OPERATIONS.md, Losing coordinators).
  */
 export function mayLose(cluster: FaultTarget, name: string, rotten: ReadonlySet<string>): boolean {
   const { coordinators, servers } = cluster.view

@@ -4,8 +4,8 @@ import type { SimProcess } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
 
 /**
- * Receives the events of one end of a link. `onDown` comes at most once, as the last event, and not at an end
- * that has closed the link itself.
+ * Receives the events of one end of a link. `onDown` is called at most once, as the last event, and never at
+ * an end that has closed the link itself.
  */
 export interface LinkEvents {
   onOpen?(): void
@@ -14,8 +14,8 @@ export interface LinkEvents {
 }
 
 /**
- * One end of a connection between two processes. Messages arrive in order until the link breaks, which loses
- * those on their way.
+ * One end of a connection between two processes. Messages arrive in order. If the link breaks, the messages
+ * in flight are lost.
  */
 export interface Link {
   readonly peer: string
@@ -44,26 +44,26 @@ interface End {
   readonly process: SimProcess
   readonly incarnation: number
   events: LinkEvents | null
-  /** Arrival of the newest message. Nothing that is sent later arrives before it. */
+  /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
-  /** Messages that were sent into a cut, or that a cut has caught on their way, in the order of sending. */
+  /** Messages that are blocked by a cut, in the order of sending. */
   readonly held: Parcel[]
-  /** Messages on their way to this end, in the order of arrival. */
+  /** Messages in flight to this end, in the order of arrival. */
   readonly coming: Parcel[]
   /** Messages that have arrived and are not handled yet: the process may be busy or paused. */
   readonly arrived: Parcel[]
   sent: number
-  /** Number of the last message that the process was given. */
+  /** Number of the last message that was delivered to the process. */
   received: number
   /** Messages that arrived before one that was sent earlier. */
   readonly early: Map<number, Parcel>
   closed: boolean
   /**
-   * Arrivals that came while a visitor held the first message of `coming`. That message is overdue, and as
-   * many behind it.
+   * Number of overdue messages at the front of `coming`, whose arrival time passed while the user held the
+   * first of them.
    */
   missed: number
-  /** Arrivals that are still to come for messages that were delivered before their time. */
+  /** Number of scheduled arrivals to ignore, because their messages were already delivered early. */
   ahead: number
 }
 
@@ -82,7 +82,7 @@ export class Connection {
   readonly #receiveFar = () => this.#receive(this.#far as End)
   #opened = false
   #broken = false
-  /** Counts the cuts. A timeout that belongs to an earlier cut is void. */
+  /** Counts the cuts, so that a timeout from an earlier cut can be ignored. */
   #cutNumber = 0
 
   constructor(
@@ -161,8 +161,8 @@ export class Connection {
   }
 
   /**
-   * TCP sends for a while without acknowledgements, and then gives the connection up. That also happens where
-   * only the way back is cut.
+   * Starts the timeout of a cut link. TCP retransmits for a while and then closes the connection, even if
+   * only the acknowledgements are blocked.
    */
   #losePatience(): void {
     const cut = ++this.#cutNumber
@@ -176,7 +176,7 @@ export class Connection {
     this.#cutNumber++
     this.#sendHeld(this.#near)
     if (this.#far !== null) this.#sendHeld(this.#far)
-    // The news that an end has closed the link was held up, too.
+    // The cut has also delayed the notice that an end has closed the link.
     for (const end of [this.#near, this.#far]) if (end?.closed) this.#endOther(end, 'reset', true)
   }
 
@@ -223,19 +223,19 @@ export class Connection {
     else this.#take(to)
   }
 
-  /** The first message of `coming` has arrived. */
+  /** Called when the first message of `coming` arrives. */
   #take(to: End): void {
     const from = this.#otherOf(to)
     const parcel = to.coming.shift()
     if (parcel === undefined || from === null) return
-    // A message that a cut has caught is sent again after the cut, before everything that was sent later.
+    // A message that hits a cut is retransmitted after the cut, before all later messages.
     if (this.#network.isCut(from.process.name, to.process.name)) {
       const later = from.held.findIndex(({ number }) => number > parcel.number)
       from.held.splice(later < 0 ? from.held.length : later, 0, parcel)
       return
     }
-    // A cut that has healed may have caught an earlier message, which is being sent again. Order is kept as
-    // in TCP, so this one waits.
+    // An earlier message may still be waiting for its retransmission after a cut. TCP keeps the order, so
+    // this message waits too.
     if (parcel.number !== to.received + 1) {
       to.early.set(parcel.number, parcel)
       return
@@ -272,7 +272,7 @@ export class Connection {
     end.events?.onReceive(payload)
   }
 
-  // What a visitor does by hand.
+  // Manual control, for the user of the teaching page.
 
   #viewOf(from: End, parcel: Parcel, held: ParcelView['held']): ParcelView {
     const { name } = this.#near.process
@@ -303,7 +303,7 @@ export class Connection {
     return views
   }
 
-  /** @returns undefined where the message is not of this connection. */
+  /** @returns undefined if the message does not belong to this connection. */
   byHand(id: number, fault: ParcelFault): string | null | undefined {
     if (this.#broken) return undefined
     for (const end of [this.#near, this.#far]) {
@@ -374,9 +374,7 @@ export class Connection {
     })
   }
 
-  /**
-   * One end closes the link in good order: the other end hears of it after everything that was sent before.
-   */
+  /** Closes the link gracefully. The other end is notified after all earlier messages have arrived. */
   #close(end: End): void {
     if (end.closed) return
     end.closed = true
@@ -384,8 +382,8 @@ export class Connection {
   }
 
   /**
-   * The system closes the sockets of a dead process, and messages on their way may be lost. Where the way is
-   * cut, the other end has to find out by itself.
+   * The operating system closes the sockets of a dead process, and messages in flight may be lost. If the
+   * link is cut, the other end must detect the failure by itself.
    */
   #endCrashed(end: End): void {
     if (end.closed) return

@@ -9,27 +9,27 @@ export interface DiskModel {
 }
 
 /**
- * A sync that begins on a slow disk may outlast the fault. Without this bound, it could outlast the time in
- * which a cluster must recover (seed 920001623).
+ * Upper bound on one sync. Without it, a sync that begins on a slow disk could outlast both the fault and the
+ * time in which the cluster must recover (seed 920001623).
  */
 const SYNC_US_MAX = 20_000_000
 
 export const SSD: DiskModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
 
-/** A log holds something else than what was written. The process must not start with it. */
+/** A log is corrupt. The process must not start with it. */
 export class RottenLogError extends Error {}
 
 /**
- * What all files of a machine share: the speed of its disk, and whether there is room. It survives restarts
- * of its process.
+ * The disk that all files of a machine share: its speed, and whether it is full. It survives restarts of its
+ * process.
  */
 export class SimDisk {
   readonly process: SimProcess
   readonly model: DiskModel
   full = false
   /**
-   * What a crash leaves of the unsynced writes. `all`: it ends the process alone. `some`, `none`: it is a
-   * power cut, before which the page cache may have been written out, or not.
+   * Which unsynced writes survive a crash. `all`: only the process dies. `some` and `none`: a power cut,
+   * before which part or none of the page cache was written out.
    */
   keeps: 'all' | 'some' | 'none' = 'some'
   /** Every sync takes this many times as long. */
@@ -40,7 +40,7 @@ export class SimDisk {
     this.model = model
   }
 
-  /** Draws how many of so many unsynced writes survive a crash. */
+  /** Draws how many of the unsynced writes survive a crash. */
   survivors(unsynced: number): number {
     if (this.keeps === 'some') return this.process.rng.below(unsynced + 1)
     return this.keeps === 'all' ? unsynced : 0
@@ -61,8 +61,8 @@ interface LogEvents {
 }
 
 /**
- * A write-ahead log on a simulated disk, which syncs in virtual time. After a crash it keeps what was synced
- * and a random part of the rest: the page cache may have been written out, and a torn record is cut.
+ * A write-ahead log on a simulated disk, which syncs in virtual time. A crash keeps the synced records and a
+ * random prefix of the rest: the page cache may have been written out, and a torn record is dropped.
  */
 export class SimLog<Record> extends ForgetfulLog<Record> {
   readonly #disk: SimDisk
@@ -77,10 +77,10 @@ export class SimLog<Record> extends ForgetfulLog<Record> {
   }
 
   /**
-   * Begins an incarnation.
+   * Opens the log for a new incarnation.
    *
    * @returns the records that survived, in order.
-   * @throws {RottenLogError} a record does not hold what was written.
+   * @throws {RottenLogError} a record is corrupt.
    */
   open(events: LogEvents): readonly Record[] {
     if (this.#rotten) throw new RottenLogError('a record does not match its checksum')
@@ -117,7 +117,7 @@ export class SimLog<Record> extends ForgetfulLog<Record> {
     const events = this.#events
     process.kernel.scheduler.after(this.#disk.fsyncUs(), () => {
       if (process.incarnation !== incarnation || !process.alive) return
-      // The disk is done now. A process that is paused hears of it later.
+      // The records are durable now, even if the process is paused and is notified only later.
       this.onSynced(upTo)
       this.#syncing = false
       process.run(() => events?.onDurable(upTo))

@@ -1,6 +1,6 @@
 /**
- * A log whose end is not on the disk yet. A crash keeps what was synced, and any number of the records that
- * follow it. Positions count the records from 1, also those that were dropped from the front.
+ * A log with an unsynced end. A crash keeps the synced records and any prefix of the rest. Positions count
+ * from 1, and include records that were dropped from the front.
  */
 export class ForgetfulLog<Record> {
   #records: Record[] = []
@@ -35,18 +35,18 @@ export class ForgetfulLog<Record> {
     return this.lastPosition
   }
 
-  /** A sync has ended that covers the records up to this position. */
+  /** Records that a sync has completed up to this position. */
   onSynced(position: number): void {
     this.#durable = Math.max(this.#durable, position)
   }
 
-  /** Forgets the end of the log, except for the first `kept` of the records that were not synced. */
+  /** Drops the unsynced records, except for the first `kept` of them. */
   forget(kept: number): void {
     this.#records.length = this.#durable - this.#dropped + kept
     this.#durable = this.lastPosition
   }
 
-  /** Drops the synced records before this position: something else holds what they say. */
+  /** Drops the synced records before this position, because their content is stored elsewhere. */
   dropBefore(position: number): void {
     const count = Math.min(position - 1, this.#durable) - this.#dropped
     if (count <= 0) return

@@ -1,22 +1,26 @@
 /** Times of a network, in microseconds. They are drawn anew for every run. */
 export interface NetworkModel {
-  /** Time that most messages take one way: from, to. */
+  /** Range of the one-way latency of most messages. */
   readonly latencyUs: readonly [number, number]
   /** This share of messages takes up to ten times as long. Messages behind them on the same link wait. */
   readonly slowShare: number
-  /** A cut link breaks after this time: from, to. Until then messages wait, and arrive if the cut heals. */
+  /**
+   * Range of the time after which a cut link breaks. Until then messages wait, and arrive if the cut heals.
+   */
   readonly breakAfterUs: readonly [number, number]
   /** A dial to a host that does not answer fails after this time. */
   readonly dialTimeoutUs: number
-  /** Absent: messages cost nothing but their latency. */
+  /** If absent, messages cost nothing but their latency. */
   readonly prices?: MessagePrices
 }
 
-/** The cost of a message at its two ends, in microseconds. Only worlds that measure have one. */
+/**
+ * The cost of a message for its sender and receiver, in microseconds. Used only for performance simulations.
+ */
 export interface MessagePrices {
-  /** Time that the sender's network card needs for it. The latency begins after that. */
+  /** Time that the sender's network card needs for the message. The latency starts after that. */
   cardUs(payload: unknown): number
-  /** Time that the receiver is busy with it. Its effects come after that. */
+  /** CPU time that the receiver needs for the message. Its effects happen after that. */
   cpuUs(payload: unknown): number
 }
 

@@ -22,7 +22,7 @@ export class Network {
   readonly #connections = new Set<Connection>()
   /** Number of messages that have arrived. */
   delivered = 0
-  /** Sees every message, for runs that people watch. */
+  /** Observes every message, for runs that are displayed to a user. */
   watcher: NetworkWatcher | null = null
   #parcels = 0
 
@@ -46,8 +46,8 @@ export class Network {
   }
 
   /**
-   * Names the process that answers at an address. It is another process than usual where the address was
-   * given away.
+   * Resolves an address to the process that answers there. A fault can reassign an address to another
+   * process.
    */
   standIn: (from: string, to: string) => string = (_, to) => to
 
@@ -97,9 +97,9 @@ export class Network {
     for (const connection of [...this.#connections]) if (connection.joins(a, b)) connection.break('reset')
   }
 
-  // For people who watch, and reach in by hand.
+  // Inspection and manual control, for the teaching page.
 
-  /** Every message that is on its way, in no particular order. */
+  /** All messages in flight, in no particular order. */
   parcels(): ParcelView[] {
     return [...this.#connections].flatMap((connection) => connection.parcels())
   }
@@ -112,7 +112,7 @@ export class Network {
     })
   }
 
-  /** Changes what happens to a message that is on its way. @returns why that is impossible, or null. */
+  /** Applies a manual fault to a message in flight. @returns why that is impossible, or null on success. */
   byHand(id: number, fault: ParcelFault): string | null {
     for (const connection of this.#connections) {
       const answer = connection.byHand(id, fault)
@@ -132,12 +132,12 @@ export class Network {
     let us = from + this.#rng.fraction() * (to - from)
     if (this.#rng.chance(this.model.slowShare)) us *= 1 + 9 * this.#rng.fraction()
     if (this.#slow.size === 0) return us
-    // Messages that are already on their way keep their arrival time when the link becomes fast again, and
-    // later messages wait behind them. So the latency is bounded.
+    // Bound the latency. Messages in flight keep their arrival time when the link becomes fast again, and
+    // later messages would wait behind them.
     return Math.max(us, Math.min(us * (this.#slow.get(`${a}>${b}`) ?? 1), SLOWEST_US))
   }
 
-  /** Time that a cut or a silence lasts until an end gives the link up. */
+  /** How long a cut or a silence must last before an end closes the link. */
   patienceUs(): number {
     const [from, to] = this.model.breakAfterUs
     return this.#rng.scale(from, to)

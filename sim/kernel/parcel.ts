@@ -1,6 +1,5 @@
 /**
- * Messages on their way, as people see them who watch a run and change it by hand. A run that nobody watches
- * does not use this.
+ * Types for watching messages in flight and changing them by hand. A run without a viewer does not use this.
  */
 
 /** One message on a link. */
@@ -11,16 +10,13 @@ export interface Parcel {
   readonly number: number
   readonly payload: unknown
   readonly sentUs: number
-  /** Time of its arrival, if nothing intervenes. -1: it has not left yet. */
+  /** Scheduled time of arrival, or -1 if the message has not left yet. */
   dueUs: number
-  /** Counts the changes by hand. A delay that was set by an earlier one is void. */
+  /** Counts the manual changes, so that a delay from an earlier change can be ignored. */
   stops: number
-  /** True: a visitor holds the message, and with it all that follow. */
+  /** True while the user holds the message. All later messages on the link wait too. */
   stopped: boolean
-  /**
-   * True: a visitor has dropped the message. Those that follow arrive nevertheless, which TCP would not
-   * allow.
-   */
+  /** True if the user has dropped the message. Later messages still arrive, which TCP would not allow. */
   dropped: boolean
 }
 
@@ -28,7 +24,7 @@ export interface ParcelView {
   readonly id: number
   readonly from: string
   readonly to: string
-  /** True: it comes from the end that dialled, so it is a request where the other end answers. */
+  /** True if the sender is the end that dialled. On a request-reply link, the message is then a request. */
   readonly byDialler: boolean
   /** The listener at which the link was dialled. */
   readonly listener: string
@@ -50,8 +46,8 @@ export type ParcelFault =
 export interface NetworkWatcher {
   sent(parcel: ParcelView): void
   /**
-   * The receiver handles the message now. @returns the payload that it gets: the same one, or another in its
-   * place.
+   * Called when the receiver handles the message. @returns the payload to deliver: the original or a
+   * replacement.
    */
   handles(parcel: ParcelView): unknown
   /** The message will never arrive. */

@@ -5,9 +5,9 @@ import type { Trace } from './trace.ts'
 
 /** Wall clock at the beginning of every run. */
 const WALL_START_MS = 1_700_000_000_000
-/** An iteration gathers what arrives within this time. This is the default. */
+/** Default time window in which events are handled by the same event-loop iteration. */
 const ITERATION_US = 20
-/** Most iterations that may follow one another without any time between them. More would never end. */
+/** Limit on consecutive iterations at the same virtual time. Exceeding it indicates an endless loop. */
 const ITERATIONS_MAX = 1000
 
 /** The parts that all processes of a world share. */
@@ -15,8 +15,8 @@ export interface Kernel {
   readonly scheduler: Scheduler
   readonly trace: Trace
   /**
-   * An iteration gathers what arrives within this time. 0: each event is an iteration of its own, which costs
-   * one event less. Default: 20.
+   * Events that arrive within this time are handled by the same iteration. With 0, each event is a separate
+   * iteration, which saves one scheduler event. Default: 20.
    */
   readonly iterationUs?: number
   /** An unexpected error was thrown: a broken invariant or another bug. The process has ended. */
@@ -26,9 +26,9 @@ export interface Kernel {
 }
 
 /**
- * A process of a simulated cluster. It can crash and live again, it can pause while its clock runs on, it can
- * be slow, and its clock has a rate of its own. Everything that it does happens inside `run`. Whatever an
- * incarnation has planned ends with that incarnation.
+ * A process of a simulated cluster. It can crash and restart, pause while its clock keeps running, or be
+ * slow, and its clock has its own rate. All its code runs inside `run`. Work that an incarnation has
+ * scheduled is cancelled when that incarnation ends.
  */
 export class SimProcess {
   readonly name: string
@@ -49,13 +49,12 @@ export class SimProcess {
   #clockUs = 0
   #clockSinceUs = 0
   #wallSkewMs = 0
-  /** The furthest that its wall clock has ever been set back, as a number up to 0. */
+  /** The most negative skew that the wall clock has ever had, or 0. */
   leastWallSkewMs = 0
   readonly #iterationUs: number
   #iterationEnds: (() => void)[] = []
   /**
-   * True while the process does something. Where iterations gather nothing, the end of the iteration follows
-   * at once.
+   * True while the process runs an action. If `iterationUs` is 0, the iteration ends right after the action.
    */
   #acting = false
 
@@ -79,7 +78,7 @@ export class SimProcess {
     return this.#costUs
   }
 
-  // Incarnation and death.
+  // Starting and crashing.
 
   /** Begins an incarnation. `main` builds the process from what the disks hold. */
   start(main: () => void): void {
@@ -91,8 +90,8 @@ export class SimProcess {
   }
 
   /**
-   * Ends this incarnation in whatever state it is; the process writes and sends nothing more. Links and disks
-   * listen, and do what the operating system does then.
+   * Ends this incarnation abruptly: the process writes and sends nothing more. Its links and disks are
+   * notified, and behave as the operating system would.
    */
   crash(why = 'crash'): void {
     if (!this.#alive) return
@@ -127,8 +126,7 @@ export class SimProcess {
   }
 
   /**
-   * Makes the process slow (a gray failure): everything that it handles takes this much longer. 0: as fast as
-   * ever.
+   * Makes the process slow (a gray failure): every event takes this much longer. 0 restores the normal speed.
    */
   slowDown(costUs: number): void {
     this.#costUs = costUs
@@ -151,11 +149,11 @@ export class SimProcess {
     return this.#cardBusyUntilUs
   }
 
-  // Doing things.
+  // Running actions.
 
   /**
-   * Does something now, or as soon as the process is no longer paused or busy. If the incarnation ends
-   * before, it never happens. An error ends the process and is a bug.
+   * Runs an action now, or as soon as the process is no longer paused or busy. If the incarnation ends first,
+   * the action is dropped. An exception crashes the process and is reported as a bug.
    */
   run(action: () => void): void {
     if (!this.#alive) return
@@ -242,7 +240,7 @@ export class SimProcess {
     return Math.floor(WALL_START_MS + this.#wallSkewMs + this.nowMs())
   }
 
-  /** Returns what its wall clock would show if it had never been set. */
+  /** Returns the wall clock's time without any injected skew. */
   unskewedWallMs(): number {
     return Math.floor(WALL_START_MS + this.nowMs())
   }
@@ -296,8 +294,8 @@ interface TimerOptions {
 }
 
 /**
- * A timer of one incarnation of a process, by the process's own clock. A repeated timer plans itself anew
- * after each run, as one object, because nothing in a run happens more often.
+ * A timer of one incarnation, which runs by the process's own clock. A repeating timer reuses this object,
+ * because timers are the most frequent events of a run.
  */
 class ProcessTimer implements Timer {
   readonly #process: SimProcess

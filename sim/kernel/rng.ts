@@ -1,6 +1,7 @@
 /**
- * Seeded rng (mulberry32): the same seed throws the same numbers on every machine. `fork` gives each part of
- * a run rng of its own, so that one more throw in one part changes nothing in the others.
+ * A seeded random number generator (mulberry32): the same seed gives the same numbers on every machine.
+ * `fork` gives each part of a run its own generator, so that an extra draw in one part does not affect the
+ * others.
  */
 export class Rng {
   readonly #seed: number
@@ -11,16 +12,16 @@ export class Rng {
     this.#state = this.#seed
   }
 
-  /** Makes rng that depend on this seed and the name only, not on earlier throws. */
+  /** Creates a generator that depends only on this seed and the name, not on earlier draws. */
   fork(name: string): Rng {
     let hash = this.#seed ^ 0x811c9dc5
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
     const forked = new Rng(hash)
-    forked.fraction() // makes neighbouring seeds differ from the first throw on
+    forked.fraction() // makes neighbouring seeds differ from the first draw on
     return forked
   }
 
-  /** A number from 0 up to, but without, 1. */
+  /** A number from 0 (inclusive) to 1 (exclusive). */
   fraction(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let t = this.#state

@@ -18,9 +18,9 @@ class Occurrence implements Timer {
 }
 
 /**
- * How many promises may follow from one another before virtual time goes on. The number is fixed, because
- * nothing tells when none is left. A longer row of promises goes on after a later event, which is the same
- * one in every run.
+ * Number of promise continuations in a row that may run before virtual time advances. It is fixed, because
+ * there is no way to tell when none is left. A longer sequence continues after a later event, which is the
+ * same event in every run.
  */
 const HOPS = 64
 
@@ -36,7 +36,7 @@ export class Scheduler {
   readonly #heap: Occurrence[] = []
   /** Number of events so far. */
   count = 0
-  /** Waits until no promise can go on, where the platform can tell that. Null: `HOPS` applies. */
+  /** Waits until no promise can make progress, if the platform can detect that. If null, `HOPS` applies. */
   settle: (() => Promise<void>) | null = null
 
   get nowUs(): number {
@@ -58,15 +58,15 @@ export class Scheduler {
   }
 
   /**
-   * Says that the present event may have settled promises. Code that waits for them runs before the next
-   * event.
+   * Signals that the current event may have settled promises. Their continuations run before the next event.
    */
   promised(): void {
     this.#promised = true
   }
 
   /**
-   * Runs the next event. @returns false where none is scheduled up to `untilUs`. Then call `runPromises`.
+   * Runs the next event. Call `runPromises` after it. @returns false if no event is scheduled up to
+   * `untilUs`.
    */
   step(untilUs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {
@@ -104,7 +104,7 @@ export class Scheduler {
   }
 
   /**
-   * Runs all events up to this moment and sets the time to it, or stops early where `stop` says so after an
+   * Runs all events up to `untilUs` and advances the time to it. Stops early if `stop` returns true after an
    * event.
    */
   async runUntil(untilUs: number, stop: () => boolean = () => false): Promise<void> {

@@ -1,10 +1,10 @@
-/** Reads a run line by line as it happens. */
+/** Receives the trace of a run, line by line. */
 export type TraceReader = (atUs: number, who: string, what: string) => void
 
 /**
- * A hash of everything that happened, in order: two runs are the same if and only if their hashes are. With a
- * reader, every event is also put into words. The words are not hashed, so that a run that is read has the
- * same hash as one that is not.
+ * A hash of all events in order: two runs are the same if and only if their hashes are. If there is a reader,
+ * every event is also described in words. The words are not hashed, so reading a run does not change its
+ * hash.
  */
 export class Trace {
   #a = 0x811c9dc5
@@ -24,12 +24,12 @@ export class Trace {
     this.#reader?.(atUs, who, details === undefined ? what : `${what} ${details()}`)
   }
 
-  /** Tells the reader a consequence of an event. It does not count in the hash. */
+  /** Sends the reader a remark about an event. It is not part of the hash. */
   remark(atUs: number, who: string, words: () => string): void {
     this.#reader?.(atUs, who, words())
   }
 
-  /** Tells the reader one last line. What happens later still counts in the hash. */
+  /** Sends the reader one last line. Later events are still hashed. */
   endWith(atUs: number, who: string, text: string): void {
     this.#reader?.(atUs, who, text)
     this.#reader = null
@@ -46,8 +46,8 @@ export class Trace {
   }
 
   /**
-   * Numbers names by their first appearance. That is cheaper than hashing their letters, and the same in the
-   * same run.
+   * Numbers names in order of first appearance. That is deterministic, and cheaper than hashing their
+   * letters.
    */
   #nameOf(name: string): number {
     let number = this.#names.get(name)

@@ -11,21 +11,24 @@ interface MessageEvents {
   onDown(peer: string, reason: string): void
 }
 
-/** Shares of the messages with which a harsh network does what TCP never does. Raft must bear it. */
+/**
+ * The shares of messages that are lost, duplicated or reordered. TCP never does this, but Raft must tolerate
+ * it.
+ */
 export interface HarshModel {
   readonly duplicate: number
   /**
-   * Share of messages that arrive up to `lateUs` late: later messages overtake them, and so does the end of
-   * their link.
+   * Share of messages that arrive up to `lateUs` late. They may arrive after later messages, or after their
+   * link has closed.
    */
   readonly late: number
   readonly lateUs: number
   readonly lose: number
-  /** Late messages and duplicates that were sent while this had another value never arrive. */
+  /** A generation number. Late messages and duplicates from another generation are dropped. */
   readonly era?: number
 }
 
-/** A harsh model that can be switched while transports hold it. With all shares 0 it changes nothing. */
+/** A `HarshModel` that can be changed while transports use it. With all shares at 0 it has no effect. */
 export class HarshSwitch implements HarshModel {
   duplicate = 0
   late = 0
@@ -34,8 +37,8 @@ export class HarshSwitch implements HarshModel {
   era = 0
 
   /**
-   * Drops all late messages and duplicates that are on the way. Raft bears them only while its members keep
-   * their disks, so this is called when the disks are replaced.
+   * Drops all late messages and duplicates in flight. Raft tolerates them only while its members keep their
+   * disks, so this is called when the disks are replaced.
    */
   dropLate(): void {
     this.era++
@@ -59,8 +62,8 @@ export class SimTransport {
   readonly #process: SimProcess
   readonly #listener: string
   /**
-   * A client has another name in each incarnation, as in production, so that answers to an earlier
-   * incarnation do not reach the next one.
+   * A client has a new name in each incarnation, as in production, so that replies to an earlier incarnation
+   * do not reach the next one.
    */
   readonly #self: string
   readonly #events: MessageEvents
@@ -77,9 +80,7 @@ export class SimTransport {
     listens: boolean
     events: MessageEvents
     harsh?: HarshModel | null
-    /**
-     * The name that peers see. Default: that of the process, for a client with the number of its incarnation.
-     */
+    /** The name that peers see. Default: the process's name, plus the incarnation number for a client. */
     self?: string
   }) {
     this.#network = options.network
@@ -105,7 +106,7 @@ export class SimTransport {
     })
   }
 
-  /** `toClient`: sends over the link that the peer has dialled, and drops the message where there is none. */
+  /** With `toClient`, uses the link that the peer has dialled, and drops the message if there is none. */
   send(to: string, payload: unknown, toClient = false): void {
     if (toClient) this.#accepted.get(to)?.send(payload)
     else if (this.#harsh === null) this.#linkTo(to).send(payload)
@@ -128,7 +129,7 @@ export class SimTransport {
     const late = rng.chance(harsh.late)
     if (!late) this.#linkTo(to).send(payload)
     if (!late && !rng.chance(harsh.duplicate)) return
-    // The message takes another way, as if an earlier connection still carried it.
+    // The message bypasses the link, as if an earlier connection still carried it.
     const { scheduler } = this.#process.kernel
     const { era } = harsh
     scheduler.after(rng.fraction() * harsh.lateUs, () => {

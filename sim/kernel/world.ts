@@ -28,7 +28,7 @@ export class World {
   readonly rng: Rng
   readonly trace: Trace
   readonly network: Network
-  /** Errors that nobody expected. Each of them has ended its process. */
+  /** Unexpected exceptions. Each has crashed its process. */
   readonly bugs: { readonly process: string; readonly error: unknown }[] = []
   readonly processes = new Map<string, SimProcess>()
   readonly #kernel: Kernel
@@ -46,14 +46,14 @@ export class World {
     }
   }
 
-  /** A new process, which does not run yet. */
+  /** Adds a process, but does not start it. */
   addProcess(name: string): SimProcess {
     const process = new SimProcess(this.#kernel, name, this.rng.fork(name))
     this.processes.set(name, process)
     return process
   }
 
-  /** Null: no process has this name. */
+  /** Returns the process with this name, or null if there is none. */
   process(name: string): SimProcess | null {
     return this.processes.get(name) ?? null
   }
@@ -71,20 +71,20 @@ export class World {
     for (const other of this.processes.keys()) if (other !== name) this.cut(name, other)
   }
 
-  /** Every link is whole and fast again. */
+  /** Removes all cuts and delays from the links. */
   heal(): void {
     this.network.healAll()
   }
 
   // Time.
 
-  /** Lets virtual time pass, or less of it where the run is over before. */
+  /** Advances virtual time by `count` seconds, or until the run is over. */
   seconds(count: number): Promise<void> {
     const { scheduler } = this
     return scheduler.runUntil(scheduler.nowUs + count * 1e6, () => this.isOver)
   }
 
-  /** Lets virtual time pass until something holds. @returns false where it did not within so many seconds. */
+  /** Advances virtual time until a condition holds. @returns false if it did not hold within `seconds`. */
   async until(holds: () => boolean, seconds = 60): Promise<boolean> {
     const { scheduler } = this
     const giveUpUs = scheduler.nowUs + seconds * 1e6
@@ -95,12 +95,12 @@ export class World {
     return !this.isOver
   }
 
-  /** True: the run has ended, and what still happens means nothing. */
+  /** True once the run has ended. Later events are irrelevant. */
   protected get isOver(): boolean {
     return false
   }
 
-  /** A process has just done something. */
+  /** Called after each action of a process. */
   protected onRan(_process: SimProcess): void {}
 
   protected onBug({ name }: SimProcess, error: unknown): void {

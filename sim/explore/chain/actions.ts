@@ -1,6 +1,6 @@
 /**
- * Numbers for everything that can happen to a chain. Each has a kind, and up to two servers (or a server and
- * a choice).
+ * Encodes the actions on a chain as numbers. Each has a kind, and up to two servers (or a server and a
+ * choice).
  */
 export const KIND = {
   DELIVER: 0,
@@ -25,9 +25,9 @@ export const KIND = {
 export const code = (kind: number, a = 0, b = 0): number => (kind << 16) | (a << 8) | b
 
 /**
- * Numbers the thing to which an action belongs, with at most four servers: a link (4 x from + to), a disk (in
- * the numbers of links from a server to itself), a watch (from 16 on), the end of a session (from 20 on) or
- * the manager (24).
+ * Returns the number of the component ("thing") that performs an action, for at most four servers: a link (4
+ * x from + to), a disk (the number of a server's link to itself), a watch (from 16), a session expiry (from
+ * 20) or the manager (24).
  */
 export function thingOf(action: number): number {
   const [a, b] = [(action >> 8) & 255, action & 255]
@@ -58,7 +58,7 @@ function nameOfThing(thing: number, nameOf: NameOf): string {
     : `${nameOf(thing >> 2)} -> ${nameOf(thing & 3)}`
 }
 
-/** Describes an action for people. */
+/** Describes an action in words. */
 export function titleOf(action: number, nameOf: NameOf): string {
   const first = (action >> 8) & 255
   const [a, b] = [nameOf(first), nameOf(action & 255)]

@@ -1,4 +1,4 @@
-/** Records what clients were promised, and checks whether it was kept. */
+/** Records what clients have observed, and checks it against the store's guarantees. */
 import type { Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
@@ -8,24 +8,24 @@ import { Interner, Memo } from '../../interner.ts'
 import { plainText } from '../canonical.ts'
 import { Broken } from '../search.ts'
 
-/** A promise was broken. */
+/** The state of a write, as its client knows it. */
 
 type WriteState = 'unsent' | 'sent' | 'acknowledged' | 'refused' | 'unknown'
 
 interface Committed {
   readonly name: string
-  /** Number of the write that made the entry; 0: none. */
+  /** Number of the write that created the entry, or 0 if no write did. */
   readonly write: number
 }
 
-/** The part of the history that later conclusions rest on. */
+/** The part of the history that later checks depend on. */
 export interface Record {
-  /** Committed entries in their one order. */
+  /** The committed entries, in commit order. */
   readonly order: readonly Committed[]
   readonly writes: readonly WriteState[]
-  /** The least commit point that each read must show; -1: the read has ended. */
+  /** For each read, the lowest commit point that it may return, or -1 once the read has completed. */
   readonly reads: readonly number[]
-  /** Greatest commit point that a client may have seen. No read that begins later may show less. */
+  /** The highest commit point that a client may have seen. A read that begins later must not return less. */
   readonly floor: number
 }
 
@@ -33,13 +33,13 @@ export const READ_REQUESTS_FROM = 100
 
 const nameOf = ({ epoch, seq }: Pick<Entry, 'epoch' | 'seq'>) => `${epoch}/${seq}`
 
-/** Each write puts its own number, so that a value names its write. */
+/** Each write stores its own number, so a value identifies its write. */
 const writeOf = (entry: Entry): number => entry.writes[0]?.value?.[0] ?? 0
 
 /**
- * Numbers the states of the checker. Besides the reads that the model sends, the checker counts reads that
- * nobody sends: wherever a strong read would be answered at once, its answer counts as seen. So two reads
- * that each take no time are covered in every state, at every pair of replicas.
+ * The checker, whose states are interned as numbers. Besides the reads that the model sends, it checks
+ * implicit reads: whenever a replica would answer a strong read locally, that answer counts as observed. This
+ * covers every pair of instant reads, at any two replicas, in every state.
  */
 export class Checker {
   readonly #records = new Interner<Record>()
@@ -85,9 +85,9 @@ export class Checker {
   }
 
   /**
-   * A replica calls this entry committed.
+   * Records that a replica considers this entry committed.
    *
-   * @returns `isNew`: no replica has said so before.
+   * @returns `isNew` is true if no replica has done so before.
    */
   committed(id: number, entry: Entry): { readonly id: number; readonly isNew: boolean } {
     return this.#committed.get(id, entry, () => this.#commit(id, entry))
@@ -156,7 +156,7 @@ export class Checker {
     return this.intern({ ...record, reads, floor: Math.max(record.floor, shown) })
   }
 
-  /** A strong read would be answered at once at this server. */
+  /** Records that this server would answer a strong read locally, at this commit point. */
   seen(id: number, server: string, commit: number): number {
     const known = this.#seen.get(id * 4096 + commit)
     if (known !== undefined) return known
@@ -170,7 +170,7 @@ export class Checker {
     return next
   }
 
-  /** A server has gone, and with it the requests that waited there. */
+  /** Records that a server has died, and that the requests waiting there are lost. */
   lose(id: number, waiting: (request: number) => boolean): number {
     const record = this.record(id)
     const writes = record.writes.map(
@@ -180,7 +180,7 @@ export class Checker {
     return this.intern({ ...record, writes, reads })
   }
 
-  /** Returns this state without any reads, or the state itself if a read has not ended. */
+  /** Returns this state with its reads removed, or the same state if a read is still pending. */
   withoutEndedReads(id: number): number {
     const known = this.#readless.get(id)
     if (known !== undefined) return known

@@ -24,22 +24,22 @@ interface Registered {
 
 export interface Tree {
   readonly config: ChainConfig
-  /** Servers whose sessions live. */
+  /** Servers with a live session. */
   readonly servers: readonly Registered[]
-  /** The newest report of each server about this configuration. Reports about others are void (trap 14). */
+  /** Each server's newest report about this configuration. Reports about other ones are ignored (trap 14). */
   readonly reports: readonly ReplicaReport[]
 }
 
 /**
- * The configuration that the manager would write now. A text names the rule of its own that the manager
- * broke.
+ * The configuration that the manager would write now, or a string that names an invariant that it violated.
  */
 type Planned = Proposal | string | null
 
 /**
- * Numbers the states of the coordinator. It is linearizable, so one value stands for the whole ensemble. A
- * report arrives at once: that is the same as a manager that acts on it late. The planner gets a fresh memory
- * each time, and no time passes for it, so nobody is suspected here and nothing waits for a grace period.
+ * The coordinator, whose states are interned as numbers. It is linearizable, so one value models the whole
+ * ensemble. Reports arrive at once, because a late report is equivalent to a manager that acts late. The
+ * planner gets a fresh memory each time and no time passes for it, so it suspects no server and waits for no
+ * grace period.
  */
 export class Coordinator {
   readonly #trees = new Interner<Tree>()
@@ -87,7 +87,7 @@ export class Coordinator {
     })
   }
 
-  /** The session of a server ends, and with it everything that the server has reported. */
+  /** Expires a server's session, which deletes all its reports. */
   expire(id: number, server: ServerId): number {
     const { config, servers, reports } = this.tree(id)
     const key = `${id} ${server}`
@@ -109,14 +109,14 @@ export class Coordinator {
   #report(id: number, report: ReplicaReport): number {
     const tree = this.tree(id)
     const live = tree.servers.some((s) => s.server === report.server && s.incarnation === report.incarnation)
-    if (!live) return id // its ephemeral znode could not be written
+    if (!live) return id // without a session, the server cannot write its ephemeral znode
     return this.intern({
       ...tree,
       reports: [...tree.reports.filter(({ server }) => server !== report.server), report],
     })
   }
 
-  /** The next configuration that the manager writes. Null: it has nothing to do. */
+  /** The next configuration that the manager writes, or null if it has nothing to do. */
   planned(id: number): Planned {
     const known = this.#planned[id]
     if (known !== undefined) return known
@@ -155,7 +155,7 @@ export class Coordinator {
   }
 }
 
-/** Returns what the manager sees of these chains, each of which has servers of its own. */
+/** Returns the manager's view of these chains. The chains share no servers. */
 export function viewOf(trees: readonly Tree[], replication: number): ManagerView {
   const chains = new Map<ChainId, ChainView>()
   const servers = new Map<ServerId, ServerRegistration>()

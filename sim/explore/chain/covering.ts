@@ -1,28 +1,30 @@
 /**
- * Says which states of a chain are covered by another one, so that they need not be visited. Both states have
- * the same servers, links, coordinator and history. The covering state has more left of what may still
- * happen, so everything that can happen from the covered state can happen from it:
+ * Prunes the search: a state need not be visited if another state covers it. Both states have the same
+ * servers, links, coordinator and history. The covering state has more budget left, so every run from the
+ * covered state is also possible from it. There are three cases.
  *
- * - Rounds of time: more rounds that are left allow more orders. Nothing else uses up a round.
- * - Ended reads: a read that has ended is equal to one that was never sent. Its record is empty, and `floor`
- *   keeps the commit point that it showed. The next read has another number, which no core looks at.
- * - Holds: let `(s, H, l)` be a state in which the things H are held up and l holds are left. A state `(s, G,
- *   m)` can do the same where G is a part of H and m >= l + |H - G|. It holds up the rest of H as late as
- *   possible:
- *   1. A request or a fault does not look at H, so it is the same in both states.
- *   2. `release b`: if b is in G, both states do it. Otherwise the second state stays as it is.
- *   3. `hold b`: the second state stays as it is. H - G and m - l each grow by one.
- *   4. A step of the first thing that H does not hold: everything that comes before it and is not in G is in
- *      H - G. The second state first holds that up, which costs one of m and makes H - G smaller by one, and
- *      then takes the same step.
+ * Rounds of time: more remaining rounds allow more orders. Only passing time uses up a round.
  *
- * After each step the second state can still do what the first can. However, the second state itself must not
- * be the reason to skip the state that its own hold in step 4 leads to. So a state *covers* another one only
- * where the same thing comes first in both. Then that hold leads to a state that was visited, or to one that
- * is covered by a state in which the same thing comes first, one position further on, so step 4 ends.
+ * Completed reads: a completed read is equivalent to one that was never sent. Its record is empty, and
+ * `floor` keeps the commit point that it returned. The next read has another number, which no core looks at.
  *
- * Invariants do not look at holds, rounds or ended reads, and neither does the question of what heals. So
- * nothing that is checked is lost. Only the number of steps to it may grow, by the holds.
+ * Holds: a hold delays one component ("thing"), such as a link or a disk. Let `(s,H,l)` be a state in which
+ * the set H is held and l holds are left. A second state `(s,G,m)` can simulate it if G is a subset of H and
+ * m >= l + |H - G|. It holds the rest of H as late as possible:
+ * 1. A request or a fault does not depend on H, so it is the same in both states.
+ * 2. `release b`: if b is in G, both states do it. Otherwise the second state stays as it is.
+ * 3. `hold b`: the second state stays as it is. H - G and m - l each grow by one.
+ * 4. A step of the first component that is not in H: each earlier component that is not in G is in H - G. The
+ *    second state first holds each of those, which lowers both m and |H - G| by one. Then it takes the same
+ *    step.
+ *
+ * After each step the second state can still simulate the first. But the second state must not cause the
+ * search to skip the state that its own hold in step 4 leads to. So a state *covers* another only if the same
+ * component is next in both. That hold then leads to a visited state, or to one that is covered by a state
+ * with the same next component, one position further on. So step 4 terminates.
+ *
+ * Neither the invariants nor the liveness check depend on holds, rounds or completed reads. So no violation
+ * is missed. Only the path to it may be longer, by the number of holds.
  */
 import { type Row, TIMES, TIMES_MAX } from './row.ts'
 
@@ -30,7 +32,7 @@ interface CoveringOptions {
   readonly row: Row
   /** Number of holds in the scope. */
   readonly holds: number
-  /** Returns the things that can go on by themselves, in the order in which they do. */
+  /** Returns the components that can take a step by themselves, in their fixed order. */
   readonly things: (state: Int32Array) => readonly number[]
   readonly withoutEndedReads: (checked: number) => number
 }
@@ -59,7 +61,7 @@ export class Covering {
       other[checkAt] = record
       for (let times = (budget & TIMES_MASK) >> TIMES; times <= TIMES_MAX; times++) {
         other[budgetAt] = (budget & ~TIMES_MASK) | (times << TIMES)
-        // Tries every subset of the held things, the whole set included.
+        // Tries every subset of the held components, including the whole set.
         for (let part = held; ; part = (part - 1) & held) {
           if (firstOf(order, part) === first && this.#isHeldLess(state, part, isVisited)) return true
           if (part === 0) break
@@ -69,10 +71,7 @@ export class Covering {
     return false
   }
 
-  /**
-   * Looks for a visited state that holds `part` of the things, and has at least as many holds left as cover
-   * the difference.
-   */
+  /** Looks for a visited state that holds only the subset `part`, and has enough holds left for the rest. */
   #isHeldLess(state: Int32Array, part: number, isVisited: (other: Int32Array) => boolean): boolean {
     const { row, holds } = this.#options
     const { heldAt, holdsLeftAt } = row

@@ -1,4 +1,4 @@
-/** Describes the steps of a server for people. */
+/** Describes the steps of a server in words. */
 import { GIVEN_KEY, STATE_KEY } from '../../../chain/slots/slot-records.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'

@@ -1,19 +1,18 @@
 /**
- * A small chain in which anything may happen next (ARCHITECTURE §3 to §6): every order of deliveries, syncs,
- * changes of the configuration, client requests and faults, one at a time. The replicas and the planner are
- * the real ones.
+ * The model of a small chain (ARCHITECTURE §3 to §6). It allows every order of deliveries, syncs,
+ * configuration changes, client requests and faults, one at a time. The replicas and the planner are the real
+ * code.
  *
- * Some things are left out, which hides nothing that the scope would show otherwise:
- * - An iteration holds one event. Several events that arrive together are several iterations with nothing
- *   between them.
- * - A sync reports one position. A group commit of more is several syncs in a row.
- * - The coordinator is one value and hears a report at once. The manager may look at it as late as it likes.
- * - Time stands still while anything can happen without it. Then every server retries at once. `hasty` lets
+ * It makes these simplifications, which hide no bug that the scope would otherwise show:
+ * - An iteration has one event. Events that arrive together are modelled as consecutive iterations.
+ * - A sync covers one position. A group commit is modelled as several syncs in a row.
+ * - The coordinator is one value and receives reports at once. The manager may read it arbitrarily late.
+ * - Time stands still while any step is possible without it. Then all servers retry together. `hasty` lets
  *   the clock of one server run ahead.
- * - A lease is a fact that ends, and the session may end only afterwards. ARCHITECTURE §5 derives that order
+ * - A lease is a flag, and a session may expire only after its lease has. ARCHITECTURE §5 derives that order
  *   from clocks; it is not checked here.
- * - Clients do not retry, and write without a session. A write is sent once, to a server that believes to be
- *   the head.
+ * - Clients do not retry, and write without a session. A write is sent once, to a server that believes that
+ *   it is the head.
  */
 
 import type { ChainLimits } from '../../../chain/limits.ts'
@@ -107,7 +106,7 @@ export class ChainModel implements Model {
     return this.#ids.length
   }
 
-  /** The beginning: every member has been told of the first configuration, and all links stand. */
+  /** Builds the initial state: every member has the first configuration, and all links are established. */
   #begin(): Int32Array {
     const { members, writes, crashes, partitions, restarts, hasty } = this.#scope
     const config: ChainConfig = {
@@ -173,8 +172,8 @@ export class ChainModel implements Model {
   }
 
   /**
-   * Called with a state in which nothing goes on by itself. Without further faults, time alone must make
-   * everything well.
+   * Checks liveness in a state where no step is pending: without further faults, the passing of time alone
+   * must repair the chain.
    */
   #heals(state: Int32Array): Wrong | null {
     let current = state.slice()

@@ -1,4 +1,4 @@
-/** Finds out what can happen next to a small chain, by itself or by clients and faults. */
+/** Computes the possible next actions of a small chain: its own steps, client requests and faults. */
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { LocalStates } from '../local-states.ts'
 import type { Queues } from '../queues.ts'
@@ -18,12 +18,10 @@ import { unfinished } from './wholeness.ts'
 
 export type ServerStates = LocalStates<ServerNode, ServerEvent, ServerEffects, ServerSummary>
 
-/** Everything that the numbers in a row stand for. */
+/** The tables that give meaning to the numbers in a state's row. */
 export interface ChainParts {
   readonly scope: ChainScope
-  /**
-   * True: where a lease would run out, the coordinator ends the session at once, and the lease stays valid.
-   */
+  /** If true, the coordinator expires a session while its lease is still valid, instead of after it. */
   readonly endsSessionsEarly: boolean
   readonly ids: readonly ServerId[]
   readonly row: Row
@@ -53,7 +51,7 @@ export class Possible {
     return this.#parts.locals.summary(at(state, server))
   }
 
-  /** Everything that goes on by itself, as far as the holds allow, and all requests and faults. */
+  /** Lists all progress actions that the holds allow, and all requests and faults. */
   enabled(state: Int32Array): number[] {
     const progress = this.progress(state)
     const quiet = progress.length === 0
@@ -81,8 +79,8 @@ export class Possible {
   }
 
   /**
-   * The choices where things go on in one order: the first thing that is not held up goes on, or is held up,
-   * or another is released.
+   * Lists the choices when components run in a fixed order: run the first one that is not held, hold it, or
+   * release another.
    */
   #inOrder(state: Int32Array, progress: readonly number[]): number[] {
     const held = at(state, this.#row.heldAt)
@@ -98,7 +96,7 @@ export class Possible {
     return actions
   }
 
-  /** Actions that happen sooner or later by themselves. */
+  /** Lists the progress actions: those that eventually happen by themselves. */
   progress(state: Int32Array): number[] {
     const actions: number[] = []
     const { config } = this.#parts.coordinator.tree(at(state, this.#row.treeAt))
@@ -144,19 +142,19 @@ export class Possible {
     return found
   }
 
-  /** A session ends only after its lease (ARCHITECTURE §5). */
+  /** A session may expire only after its lease has (ARCHITECTURE §5). */
   mayExpire(state: Int32Array, server: number): boolean {
     return !this.#server(state, server).up || this.#row.isExpired(state, server)
   }
 
-  /** Whether the newest configuration names the server, or the one that the server knows. */
+  /** Whether the server is in the newest configuration, or in the configuration that it knows. */
   #isConcerned(state: Int32Array, server: number): boolean {
     return (
       this.#server(state, server).named || this.#serversOf(at(state, this.#row.treeAt)).named[server] === true
     )
   }
 
-  /** The reason why the chain is not whole or a client is not answered; null: there is none. */
+  /** Returns why the chain is not fully repaired or a client is still waiting, or null if all is done. */
   unfinished(state: Int32Array): string | null {
     const tree = this.#parts.coordinator.tree(at(state, this.#row.treeAt))
     const record = this.#parts.checker.record(at(state, this.#row.checkAt))

@@ -11,7 +11,7 @@ export class Prefixes {
     this.#parts = parts
   }
 
-  /** Checks all links at which both ends serve in the newest epoch. @returns what is wrong, or null. */
+  /** Checks each link whose two ends both serve in the newest epoch. @returns the violation, or null. */
   check(state: Int32Array): string | null {
     const { config } = this.#parts.coordinator.tree(at(state, this.#parts.row.treeAt))
     for (let i = 1; i < config.members.length; i++) {

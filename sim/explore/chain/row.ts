@@ -1,8 +1,9 @@
-/**
- * The state of a chain as a row of numbers: servers, links, coordinator, checker, budgets, and held things.
- */
+/** The state of a chain as a row of numbers: servers, links, coordinator, checker, budgets and holds. */
 
-/** The budgets that are left, in four bits each, and the servers that have lost their lease. */
+/**
+ * Bit offsets in the budget word: four bits for each remaining budget, then the servers whose lease has
+ * expired.
+ */
 export const CRASHES = 0
 export const PARTITIONS = 4
 export const RESTARTS = 8
@@ -11,19 +12,19 @@ export const TIMES = 16
 export const EXPIRED = 20
 export const leftOf = (budget: number, which: number): number => (budget >> which) & 15
 
-/** Number of rounds in which nothing but time passes. After them everything must be well again. */
+/** Number of rounds in which only time passes. After them the chain must have recovered. */
 export const TIMES_MAX = 6
 
 export const at = (state: Int32Array, index: number): number => state[index] ?? 0
 
-/** Positions of everything in the row. Server i is at position i. */
+/** The layout of the row. Server i is at index i. */
 export class Row {
   readonly servers: number
   readonly width: number
   readonly treeAt: number
   readonly checkAt: number
   readonly budgetAt: number
-  /** Position of the held things, with a bit for each. */
+  /** Index of the bit set of held components. */
   readonly heldAt: number
   readonly holdsLeftAt: number
 

@@ -1,4 +1,4 @@
-/** How much may happen in an exploration of a chain. */
+/** The bounds of an exploration of a chain. */
 export interface ChainScope {
   /** Members of the first configuration. */
   readonly members: number
@@ -6,28 +6,22 @@ export interface ChainScope {
   readonly reads: number
   /** Number of crashes. */
   readonly crashes: number
-  /**
-   * Number of leases that may run out while the server is alive. The server is then cut off from the
-   * coordinator.
-   */
+  /** Number of times that a running server is cut off from the coordinator, so that its lease expires. */
   readonly partitions: number
   /** Number of spare servers, which the manager wants in the chain from the beginning. */
   readonly joins: number
-  /** Number of rotations of the chain that an operator's order for another head needs at the beginning. */
+  /** Number of chain rotations that are needed for the head that the operator requests at the start. */
   readonly rotations: number
-  /**
-   * Number of times that a crashed server may start again, or that a server whose session has ended may open
-   * the next one.
-   */
+  /** How often a crashed server may restart, or a server with an expired session may open a new one. */
   readonly restarts: number
   /** Number of times that the clock of one server may run ahead by one retry. */
   readonly hasty: number
-  /** True: committed entries are forgotten at once, so that a member that lags needs a snapshot. */
+  /** If true, committed entries are dropped at once, so that a member that lags needs a snapshot. */
   readonly snapshots: boolean
   /**
-   * Null: every order is tried. A number: at most this many things (a link, a disk, a watch, the manager, a
-   * session's end) are held up, each from any moment to any other, and the others happen in one fixed order.
-   * Client requests and faults come at any moment either way. This reaches as deep as the protocol does where
+   * If null, every order is tried. Otherwise at most this many components (a link, a disk, a watch, the
+   * manager, a session expiry) are held, each for any interval, and the others run in one fixed order. Client
+   * requests and faults may come at any moment in both modes. Holds let the search reach deep states when
    * there are too many orders to try them all.
    */
   readonly holds: number | null

@@ -1,4 +1,4 @@
-/** One data server of the exploration: a real replica, its disk, and what an event makes both do. */
+/** One data server of the exploration: a real replica and its disk, and how both react to an event. */
 
 import { Delegations } from '../../../chain/client-caches/delegation-table.ts'
 import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
@@ -42,7 +42,7 @@ export type ServerEvent =
   | { readonly type: 'sync' }
   | { readonly type: 'flush-store' }
   | { readonly type: 'crash' }
-  /** `choice` numbers the possible contents of the disk after the crash. */
+  /** `choice` selects one of the possible contents of the disk after the crash. */
   | { readonly type: 'start'; readonly choice: number }
   /** The coordinator has ended the server's session, and the server has opened the next. */
   | { readonly type: 'new-session' }
@@ -63,7 +63,7 @@ type ServerEffect =
       readonly to: 'head' | 'members'
       readonly packet: number
     }
-  /** The replica calls this entry committed. */
+  /** The replica considers this entry committed. */
   | { readonly type: 'committed'; readonly entry: Entry }
 
 export interface ServerEffects {
@@ -79,15 +79,17 @@ export interface ServerSummary {
   readonly incarnation: number
   readonly config: ChainConfig | null
   readonly epoch: number
-  /** The configuration that the server knows names it. */
+  /** Whether the server is a member of the configuration that it knows. */
   readonly named: boolean
   readonly serving: boolean
   readonly leased: boolean
-  /** The server would give a write a position in the log. */
+  /** Whether the server would append a write to its log. */
   readonly takesWrites: boolean
   /** The server would not refuse a strong read. */
   readonly takesReads: boolean
-  /** Commit point that a strong read would show here at once; -1: the server would have to ask. */
+  /**
+   * The commit point at which the server would answer a strong read locally, or -1 if it would have to ask.
+   */
   readonly answersAt: number
   readonly canSync: boolean
   readonly flushes: boolean
@@ -100,43 +102,41 @@ export interface ServerSummary {
   /** Requests of clients that wait at this server. */
   readonly waiting: readonly number[]
   readonly surviving: Pick<HeldEntries, 'holds'>
-  /** The data that its registration names; null: it never was a member. */
+  /** The log position that the server's registration reports, or null if it never was a member. */
   readonly holds: { readonly epoch: number; readonly last: number; readonly commit: number } | null
 }
 
 interface ServerOptions {
   readonly ids: readonly ServerId[]
-  /** The chain of each server. Absent: all belong to `CHAIN`. */
+  /** The chain of each server. Default: all belong to `CHAIN`. */
   readonly chains?: readonly ChainId[]
   /**
-   * If given, every record counts as durable when its iteration ends: with `sync` it is on the disk by then,
-   * with `memory` it is not. Absent: each sync is an event of its own.
+   * If given, every record counts as durable at the end of its iteration. With `sync` it is then on the disk,
+   * with `memory` it is not. If absent, each sync is a separate event.
    */
   readonly durability?: 'sync' | 'memory'
   readonly limits: Partial<ChainLimits>
   /**
-   * False: no server ever starts again. Then only what has surely survived matters of a dead server's disk,
-   * to the checker.
+   * If false, no server ever restarts. The checker then needs only the synced part of a dead server's disk.
    */
   readonly restarts: boolean
-  /** The rule that each server breaks. */
+  /** The protocol rule that is disabled in every server. */
   readonly broken: BrokenReplica
   readonly packets: Interner<ChainMessage | null>
 }
 
 /** Time passes in steps of this length, each followed by a tick. */
 export const RETRY_MS = 250
-/** Start of the clock. It is so late that every time that was never set is long ago. */
+/** The initial clock value. It is so late that a timestamp that was never set counts as long ago. */
 const BEGINNING_MS = 10_000
 
 /**
- * Leaves out what makes no difference to a replica: counters, the memory of a look-up (`selfCache`), the
- * measured hop of bounded-age reads (there are none here) and limits, which are constant.
+ * Rules for serializing a replica. They skip what cannot affect its behaviour: counters, a look-up cache
+ * (`selfCache`), the measured hop time of bounded-age reads (there are none here) and the constant limits.
  *
- * A point in time is written as its age, and an age only up to the limit that it is compared with: beyond
- * that limit it makes no difference until the time is set anew. Some times are compared at ticks only. Those
- * are compared one step of time later at the earliest, so their limit is one step less.
- * `test/explore/chain.test.ts` compares walks with and without these rules.
+ * A timestamp is written as its age, capped at the timeout that it is compared with: beyond that, the age
+ * makes no difference. Some timestamps are compared only at ticks, so one time step later at the earliest.
+ * Their cap is one step less. `test/explore/chain.test.ts` compares walks with and without these rules.
  */
 function rulesAt(nowMs: number): CanonicalRules {
   const { retryMs, heartbeatMs, stallMs } = CHAIN_LIMITS
@@ -149,9 +149,9 @@ function rulesAt(nowMs: number): CanonicalRules {
       hopMs: 'skip',
       limits: 'skip',
       hooks: 'skip',
-      cleanShift: 'skip', // it follows from log and store
-      programRunner: 'skip', // none are called
-      store: 'skip', // the disk is written down separately
+      cleanShift: 'skip', // derived from the log and the store
+      programRunner: 'skip', // no programs are called here
+      store: 'skip', // the disk is serialized separately
       nowMs: 'skip',
       wallMs: 'skip',
       leaseUntil: (until) => nowMs < Number(until),
@@ -159,19 +159,19 @@ function rulesAt(nowMs: number): CanonicalRules {
       gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
       askedAt: ageAtTick(retryMs),
-      // Unlike the query to the tail, the request for slots is looked at in every iteration.
+      // Unlike a version query, the request for slots is checked in every iteration, not only at ticks.
       pageRequest: (value) => {
         const request = value as Replica['slots']['pageRequest']
         return request === null ? null : [request, age(retryMs)(request.askedAt)]
       },
-      heardAt: ageAtTick(stallMs), // this also covers silence, whose limit is shorter
+      heardAt: ageAtTick(stallMs), // also covers the shorter silence timeout
       progressAt: ageAtTick(retryMs * 8),
       sentAt: age(heartbeatMs),
       ackedAt: age(heartbeatMs),
       since: age(stallMs),
       leavingSince: (at) => (at === null ? null : age(retryMs * 4)(at)),
-      clientSessions: 'skip', // no session expires so soon, and the index follows from the log
-      background: 'skip', // no key expires here, and no collection ends
+      clientSessions: 'skip', // none expires so soon, and the index is derived from the log
+      background: 'skip', // no key expires here, and no collection is deleted
       collections: 'skip',
       expiryFrom: 'skip',
       verdicts: 'skip',
@@ -179,15 +179,14 @@ function rulesAt(nowMs: number): CanonicalRules {
     open: (value) => {
       if (value instanceof Log) return openLog(value)
       if (value instanceof ShortLivedMap) return new Map(value)
-      // No client here asks for a delegation: others than empty ones remain an error.
+      // No client here asks for a delegation, so a non-empty table of delegations is an error.
       return value instanceof Delegations && value.count === 0 ? {} : undefined
     },
   }
 }
 
 /**
- * Everything that a log shows. Its indexes of dirty keys follow from the entries, and are included all the
- * same.
+ * The visible content of a log. The indexes of dirty keys are derived from the entries, but included anyway.
  */
 const openLog = (log: Log) => ({
   base: log.base,
@@ -206,7 +205,7 @@ function entriesOf(log: Log): Entry[] {
   return entries
 }
 
-/** Removes clocks from messages: they only serve to measure hops. */
+/** Removes timestamps from messages. They are used only to measure hop times. */
 const withoutTime = (message: ChainMessage): ChainMessage => {
   if (message.type === 'append') return { ...message, sentAt: asMillis(0) }
   return message.type === 'ack' ? { ...message, echo: asMillis(-1) } : message
@@ -220,11 +219,11 @@ export function serverMachine(
     apply: (node, event) => node.apply(event),
     canonical: (node) => {
       const { replica, log, store, incarnation, flushes } = node
-      // Nobody will read this disk, and it has nothing left to sync.
+      // This disk will never be read, and it has nothing left to sync.
       if (options.durability === 'sync' && !options.restarts)
         return canonicalText(replica && { replica, stored: contentOf(store) }, rulesAt(node.nowMs))
-      // This server is dead for ever. Only the checker still reads its state: it asks what a power cut would
-      // leave (`surviving`), and `incarnation` says which incarnation is meant. Everything else is forgotten.
+      // This server will never restart. Keep only what the checker reads: the entries that survive a power
+      // cut (`surviving`), and the `incarnation` that they belong to.
       if (replica === null && !options.restarts) {
         const { epochs, base } = log.surviving
         return plainText({ dead: [...epochs], base, incarnation })
@@ -363,8 +362,8 @@ export class ServerNode extends BareReplica<ForgetfulStore> {
 }
 
 /**
- * Lists the states that a crash may leave: any part of the unsynced log, and the store's unflushed writes or
- * not.
+ * Lists the disk states that a crash may leave: any prefix of the unsynced log, with or without the store's
+ * unflushed writes.
  */
 function crashChoices({ log, store }: ServerNode): { records: number; batches: number }[] {
   const choices: { records: number; batches: number }[] = []

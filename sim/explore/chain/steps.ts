@@ -21,13 +21,13 @@ import type { ChainParts, Possible } from './possible.ts'
 import { at, CRASHES, EXPIRED, HASTES, leftOf, PARTITIONS, RESTARTS, TIMES } from './row.ts'
 import { KEY, RETRY_MS, type ServerEffects, type ServerEvent, type ServerSummary } from './server.ts'
 
-/** The packet that tells a server that a link is gone. */
+/** The packet that tells a server that a link is down. */
 const DOWN = 0
 
 /** Carries out one action at a time: `next` becomes the state after it. */
 export class Steps {
   readonly next: Int32Array
-  /** Lines that describe the present step; null: nobody reads them. */
+  /** Lines that describe the current step, or null if no description is wanted. */
   #lines: string[] | null = null
   readonly #parts: ChainParts
   readonly #possible: Possible
@@ -74,7 +74,7 @@ export class Steps {
     return this.#parts.ids[server] ?? asServerId('nobody')
   }
 
-  /** @throws {Broken} or a `Violation`, where the action breaks a promise. */
+  /** @throws {Broken} or a `Violation`, if the action violates a guarantee. */
   perform(state: Int32Array, action: number, lines: string[] | null = null): void {
     const { next } = this
     this.#lines = lines
@@ -173,7 +173,7 @@ export class Steps {
     this.#move(to, this.#deliveryOf(from, packet))
   }
 
-  /** A link loses everything up to the news that it was gone. */
+  /** Drops all messages on a link that come before its `DOWN` packet. */
   #lose(from: number, to: number): void {
     const { queues, row } = this.#parts
     const list = queues.list(at(this.next, row.link(from, to)))
@@ -243,8 +243,8 @@ export class Steps {
   }
 
   /**
-   * A server crashes. Some of the messages that it has sent may still arrive; then the others hear that the
-   * link is gone.
+   * Crashes a server. Some messages that it has sent may still arrive; then its peers learn that the link is
+   * down.
    */
   #crash(server: number): void {
     const { waiting } = this.#server(server)
@@ -279,7 +279,7 @@ export class Steps {
     )
   }
 
-  /** Lets one server handle an event, by the table of known steps or by its core. */
+  /** Lets one server handle an event. Uses the cached result if there is one, and otherwise runs the core. */
   #move(server: number, event: number): void {
     const { locals, ids } = this.#parts
     this.#lines?.push(`${this.#id(server)} <= ${printEvent(locals.eventOf(event))}`)
@@ -314,7 +314,7 @@ export class Steps {
     }
   }
 
-  // Conclusion.
+  // Checks.
 
   #checkDurable(server: number, entry: Position): void {
     checkSurvives(entry, this.#id(server), this.#server(server).config, (member) => {
@@ -323,12 +323,14 @@ export class Steps {
     })
   }
 
-  /** Counts a strong read that is answered at once. It could begin at any server at any time. */
+  /**
+   * Checks the answer that each server would give locally to a strong read, which could begin at any time.
+   */
   #observe(): void {
     let most = -1
     for (let i = 0; i < this.#count; i++) most = Math.max(most, this.#server(i).answersAt)
     if (most < 0) return
-    // The newest answer comes first, so that no other one may be older.
+    // Record the newest answer first, so that any older answer is reported as a violation.
     for (let i = 0; i < this.#count; i++) if (this.#server(i).answersAt === most) this.#seen(i, most)
     for (let i = 0; i < this.#count; i++) {
       const { answersAt } = this.#server(i)

@@ -7,7 +7,7 @@ import type { ServerSummary } from './server.ts'
 
 type Servers = ReadonlyMap<ServerId, ServerSummary>
 
-/** The reason why the chain is not whole or a client is not answered; null: there is none. */
+/** Returns why the chain is not fully repaired or a client is still waiting, or null if all is done. */
 export function unfinished(tree: Tree, record: Record, servers: Servers): string | null {
   const { config } = tree
   const isAlive = ({ server, incarnation }: Member) =>
@@ -29,7 +29,7 @@ export function unfinished(tree: Tree, record: Record, servers: Servers): string
   return forgotten(record, servers)
 }
 
-/** Finds requests that wait nowhere and were not answered. */
+/** Finds lost requests: those that were not answered and are not waiting at any server. */
 function forgotten({ writes, reads }: Record, servers: Servers): string | null {
   const waiting = [...servers.values()].flatMap((server) => server.waiting)
   const write = writes.findIndex((one, i) => one === 'sent' && !waiting.includes(i + 1))

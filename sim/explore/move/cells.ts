@@ -1,8 +1,8 @@
-/** A state as a row of numbers, whose cells have names. */
+/** A state as a row of numbers, with named cells. */
 export class Cells {
   row = new Int32Array(0)
 
-  /** Makes the row one number longer. */
+  /** Adds a cell to the row. */
   add(value = 0): Cell {
     this.row = Int32Array.of(...this.row, value)
     return new Cell(this, this.row.length - 1)

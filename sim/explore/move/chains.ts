@@ -28,7 +28,7 @@ import { CHAINS, KEYS, type MoveScope } from './scope.ts'
 /** Something that may happen next. */
 export interface Action {
   readonly title: string
-  /** `progress` of the servers and of the `client` comes sooner or later. A `choice` may never come. */
+  /** Server `progress` and `client` actions eventually happen. A `choice` may never happen. */
   readonly kind: 'progress' | 'client' | 'choice'
   readonly isPossible: () => boolean
   readonly perform: () => void
@@ -44,22 +44,22 @@ export const action = (
 export interface Chain {
   readonly id: ChainId
   readonly coordinator: Coordinator
-  /** The number of what the coordinator holds of this chain. */
+  /** The id of the coordinator's state for this chain. */
   readonly tree: Cell
 }
 
 export interface Server {
   readonly id: ServerId
   readonly chain: Chain
-  /** The number of its local state. */
+  /** The id of the server's local state. */
   readonly local: Cell
-  /** The messages on their way to it, by their sender. */
+  /** The messages in flight to this server, by sender. */
   readonly inbox: ReadonlyMap<ServerId, Cell>
 }
 
 export type Reply = Extract<ServerEffects['others'][number], { type: 'reply' }>
 
-/** The events that the chains tell their clients and the checker. */
+/** Callbacks through which the chains notify the clients and the checker. */
 export interface Witness {
   onReply(server: Server, reply: Reply): void
   onDeath(server: Server): void
@@ -67,7 +67,7 @@ export interface Witness {
   onMoved(): void
 }
 
-/** A head has at most this many states in which a power cut may leave its disk. */
+/** Upper bound on the number of states in which a power cut may leave a head's disk. */
 const DISK_STATES_MAX = 64
 
 export const configOf = ({ coordinator, tree }: Chain): ChainConfig => coordinator.tree(tree.value).config
@@ -76,9 +76,9 @@ export class Chains {
   readonly pair: readonly [Chain, Chain]
   readonly servers: readonly Server[]
   readonly locals: ServerStates
-  /** Lines that describe the present step; null: nobody reads them. */
+  /** Lines that describe the current step, or null if no description is wanted. */
   lines: string[] | null = null
-  /** Null while the beginning is prepared: nothing moves yet, and nothing is checked. */
+  /** Null while the initial state is prepared: no slot moves yet, and nothing is checked. */
   witness: Witness | null = null
   readonly #scope: MoveScope
   readonly #ids: readonly ServerId[]
@@ -104,8 +104,9 @@ export class Chains {
       chains: ids.map((_, i) => chainOf(i).id),
       durability: powerCuts > 0 ? 'memory' : 'sync',
       restarts: powerCuts > 0,
-      // Committed entries are forgotten at once, unless the move needs them. A head that has started again
-      // does not know what the move needs, so it could never answer a request that is repeated then.
+      // Committed entries are normally dropped at once, unless the move needs them. But a restarted head does
+      // not know which ones the move needs, and could not answer a repeated request. So keep them if both can
+      // happen.
       limits: powerCuts > 0 && hasty > 0 ? {} : { retainedBytesMax: 1 },
       broken: {},
       packets: this.#packets,
@@ -144,22 +145,22 @@ export class Chains {
     return this.movesDone < this.#scope.moves || this.servers.some((server) => isDirty(this.stateOf(server)))
   }
 
-  /** The chain to which the coordinators give the key that moves. */
+  /** The chain that owns the moving key, according to the coordinators. */
   get owner(): Chain {
     return this.pair[this.movesDone % 2 === 0 ? 0 : 1]
   }
 
-  /** Numbers an event of a server. */
+  /** Returns the number of a server's event. */
   event(event: ServerEvent): number {
     return this.locals.event(plainText(event), () => event)
   }
 
-  /** Numbers an event of a replica. */
+  /** Returns the number of a replica's event. */
   step(event: ReplicaEvent): number {
     return this.event({ type: 'step', event })
   }
 
-  /** Returns what an event would do to a server, which stays as it is. */
+  /** Returns what an event would do to a server, without changing the server. */
   peek({ local }: Server, event: number): Outcome<ServerEffects> {
     const outcome = this.locals.move(local.value, event)
     if (typeof outcome === 'string') throw new Broken(outcome)
@@ -186,7 +187,7 @@ export class Chains {
     if (link !== undefined) link.value = this.#queues.push(link.value, packet)
   }
 
-  /** Lets the time pass after which every server repeats what was not answered. */
+  /** Advances time until every server retries its unanswered requests. */
   passTime(): void {
     const time = this.event({ type: 'time', ms: RETRY_MS })
     for (const server of this.servers) if (this.stateOf(server).up) this.give(server, time)
@@ -315,7 +316,9 @@ export class Chains {
     this.witness?.onDeath(server)
   }
 
-  /** One action for each state in which a power cut may leave the disk of the head, which starts again. */
+  /**
+   * Lists one action for each state in which a power cut may leave the head's disk. The head then restarts.
+   */
   #powerCutOf(chain: Chain): Action[] {
     const { powerCuts } = this.#left
     return Array.from({ length: powerCuts.value > 0 ? DISK_STATES_MAX : 0 }, (_, choice) => {
@@ -333,7 +336,9 @@ export class Chains {
     })
   }
 
-  /** The sessions of the dead end, a server that has started again registers, and the planner acts on it. */
+  /**
+   * The repair action: dead servers' sessions expire, a restarted server registers, and the planner reacts.
+   */
   #repairOf(chain: Chain): Action {
     const { coordinator, tree } = chain
     const own = this.servers.filter((server) => server.chain === chain)

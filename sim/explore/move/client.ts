@@ -17,12 +17,12 @@ import { CHAINS } from './scope.ts'
 export type ClientCause =
   | { readonly type: 'increment'; readonly key: Key }
   | { readonly type: 'answer'; readonly result: WriteResult | Failure }
-  /** The connection of the try under way breaks. */
+  /** The connection of the current try breaks. */
   | { readonly type: 'lost' }
   /** The pause between two tries ends. */
   | { readonly type: 'woken' }
 
-/** Whatever happens to a client, it learns the newest configurations with it. */
+/** An event of the client. Every event also delivers the newest configurations. */
 export type ClientNews = ClientCause & { readonly chains: readonly ChainConfig[] }
 
 export interface Try {
@@ -30,7 +30,7 @@ export interface Try {
   readonly message: Extract<ClientMessage, { type: 'write' }>
 }
 
-/** The effects of a client's last step. If both are null, it pauses. */
+/** The effects of a client's last step. If both are null, the client is pausing before a retry. */
 export interface ClientFault {
   sent: Try | null
   result: OperationResult | null
@@ -41,7 +41,9 @@ export interface ClientNode {
   fault: ClientFault
 }
 
-/** The number of a root is the client's session, which both chains have opened before. */
+/**
+ * The client as a state machine. `root` is the number of its session, which both chains have already opened.
+ */
 export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
   create(session) {
     const options = { bootstrap: [], rng: { next: () => 0 }, zone: null, exactlyOnce: true }
@@ -62,7 +64,8 @@ export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
     step(state, eventOf(state, news, sent), outboxOf(node.fault))
     return null
   },
-  // Left out: the map, which comes anew with each event, and what only decides how long a pause is.
+  // The text omits the map, which every event replaces, and the fields that only affect the length of a
+  // pause.
   canonical: ({ state, fault }) =>
     plainText([
       fault.result,

@@ -15,8 +15,8 @@ export const countOf = (found: Versioned | null): Count => ({
 })
 
 /**
- * Checks one key, which is incremented by one client at a time. Its history is linearizable if no answer is
- * below one that was given before the request began, or above the number of increments.
+ * Checks one key that is incremented by one client at a time. Its history is linearizable if each answer is
+ * at least every answer from before the request began, and at most the number of increments.
  */
 export class Counter {
   readonly key: Key
@@ -24,11 +24,11 @@ export class Counter {
   readonly seen: Cell
   /** The count once all increments that have begun are done. */
   readonly asked: Cell
-  /** The version of `seen`; 0: it is not known. */
+  /** The version of `seen`, or 0 if it is unknown. */
   readonly #version: Cell
-  /** The count that no power cut may take back. */
+  /** The count that must survive any power cut. */
   readonly #onDisk: Cell
-  /** 1 after a power cut that may have taken increments back. */
+  /** 1 after a power cut that may have lost increments. */
   readonly #mayLose: Cell
 
   constructor(key: Key, cells: Cells) {
@@ -41,7 +41,7 @@ export class Counter {
   }
 
   /**
-   * Takes an answer.
+   * Checks and records an answer.
    *
    * @param least - the value of `seen` when the request began.
    * @throws {Broken} the answer is wrong.
@@ -59,7 +59,7 @@ export class Counter {
     this.#version.value = version
   }
 
-  /** Takes the answer to the newest increment. */
+  /** Checks and records the answer to the newest increment. */
   written(by: string, count: Count): void {
     this.shown(by, count, this.#mayLose.value > 0 ? this.seen.value : this.asked.value)
   }
@@ -69,7 +69,7 @@ export class Counter {
     this.#onDisk.value = this.seen.value
   }
 
-  /** The chain of the key has lost what it had not synced. */
+  /** Called when the key's chain has lost its unsynced writes. */
   onPowerCut(): void {
     this.#mayLose.value = 1
     this.seen.value = this.#onDisk.value

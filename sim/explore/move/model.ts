@@ -1,10 +1,10 @@
 /**
- * A slot moves between two small chains (ARCHITECTURE §3.4), and anything may happen next: every order of
- * deliveries, changes of the configurations, requests, retries and faults. The replicas, the planner and the
- * client that writes are the real ones. After each step, both keys are read at every server.
+ * The model of a slot that moves between two small chains (ARCHITECTURE §3.4). It allows every order of
+ * deliveries, configuration changes, requests, retries and faults. The replicas, the planner and the writing
+ * client are the real code. After each step, both keys are read at every server.
  *
- * Left out is what the exploration of one chain tries (`../chain/model.ts`): slow disks, joins, and leases
- * that run out. As there, time stands still while a server can do anything without it.
+ * It leaves out what the model of one chain covers (`../chain/model.ts`): slow disks, joins, and leases that
+ * expire. As in that model, time stands still while any server can take a step without it.
  */
 import { OPERATORS } from '../../../protocol/access.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
@@ -52,7 +52,7 @@ export class MoveModel implements Model {
     return !this.#progress.some(({ isPossible }) => isPossible())
   }
 
-  /** Links the chains, opens a session for each write, counts both keys to 1, and syncs all disks. */
+  /** Links the chains, opens a session for each write, increments both keys to 1, and syncs all disks. */
   #begin(): void {
     const chains = this.#chains
     const runUntilQuiet = () => {
@@ -103,7 +103,10 @@ export class MoveModel implements Model {
     return this.#actions[index]?.title ?? 'nothing'
   }
 
-  /** Where the servers rest, time and retries alone must end the moves and serve every client. */
+  /**
+   * Checks liveness: once the servers are idle, time and retries alone must finish the moves and serve every
+   * client.
+   */
   check(state: Int32Array): Wrong | null {
     this.after.set(state)
     if (!this.#isQuiet) return null

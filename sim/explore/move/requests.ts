@@ -1,4 +1,4 @@
-/** The writes and reads of the exploration, and the conclusion of their answers. */
+/** The writes and reads of the exploration, and the checks of their answers. */
 import { OPERATORS } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asRequestId, NO_SEQ } from '../../../protocol/ids.ts'
@@ -29,10 +29,13 @@ import {
 import { type Count, Counter, countOf } from './counter.ts'
 import { KEYS, type MoveScope } from './scope.ts'
 
-/** Where the client's try is. A number from 0 on stands for what the client will hear of it. */
+/**
+ * The state of the client's current try. A value of 0 or more is the id of the outcome that the client will
+ * receive.
+ */
 const TRY = { none: -1, sent: -2, taken: -3 } as const
 const NOBODY = -1
-/** Ids of requests. Those of the writes that a client waits for are greater. */
+/** Fixed request ids. The writes that a client waits for have greater ids. */
 const LATE = asRequestId(0)
 const READ = asRequestId(1)
 
@@ -40,9 +43,9 @@ export class Requests implements Witness {
   readonly #chains: Chains
   readonly #counters: readonly [moves: Counter, stays: Counter]
   readonly #left: Readonly<Record<'writes' | 'reads' | 'retries', Cell>>
-  /** The write under way: the state of its client, its counter, and its newest try. */
+  /** The write in progress: the state of its client, its counter, and its newest try. */
   readonly #write: Readonly<Record<'client' | 'counter' | 'try', Cell>>
-  /** The read under way: its server, and the least count that it may show. */
+  /** The read in progress: its server, and the lowest count that it may return. */
   readonly #read: Readonly<Record<'server' | 'counter' | 'least', Cell>>
   /** Tries that their client has given up, and that may still arrive. */
   readonly #late: Cell
@@ -51,10 +54,10 @@ export class Requests implements Witness {
   readonly #causes = new Interner<ClientCause>()
   readonly #tries = new Interner<Try['message']>()
   readonly #configs = new Interner<ChainConfig>()
-  /** The numbers of things that occur again and again, so that their texts are made only once. */
+  /** Caches the numbers of recurring objects, so that each is serialized only once. */
   readonly #numbers = new Memo<object, number>()
   readonly #readEvents: readonly number[]
-  /** The count that each local state of a server shows at once for each key. */
+  /** For each local state of a server, the count of each key that a local read would return. */
   readonly #shown: (readonly (Count | null)[] | undefined)[] = []
   readonly #lost = this.#cause({ type: 'lost' })
 
@@ -227,13 +230,13 @@ export class Requests implements Witness {
     return shown
   }
 
-  // Conclusion.
+  // Checks.
 
   #ownerOf(counter: Counter): Chain {
     return counter === this.#counters[0] ? this.#chains.owner : this.#chains.pair[0]
   }
 
-  /** Reads each key at each server, twice: no server may show less than any other one. */
+  /** Reads each key at each server twice, to check that no server returns less than any other. */
   observe(): void {
     for (let round = 0; round < 2; round++) {
       for (const server of this.#chains.servers) {
@@ -252,7 +255,7 @@ export class Requests implements Witness {
     }
   }
 
-  /** Returns why a client is not served; null: all are. */
+  /** Returns why a client is still waiting, or null if all are served. */
   get unserved(): string | null {
     if (this.#write.client.value !== NOBODY) return 'a write is not answered'
     if (this.#read.server.value !== NOBODY) return 'a read is not answered'
@@ -265,7 +268,7 @@ export class Requests implements Witness {
     return null
   }
 
-  /** An outcome that a client is told must have committed. The head would then repeat it at once. */
+  /** Checks that an outcome sent to a client is committed. If it is, the head answers a retry at once. */
   #checkCommitted(server: Server, { message }: Try): void {
     const { others } = this.#chains.peek(server, this.#eventOf(message, LATE)).effects
     if (!others.some(({ type }) => type === 'reply'))

@@ -1,6 +1,6 @@
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 
-/** How much may happen in an exploration of a slot that moves between two chains. */
+/** The bounds of an exploration of a slot that moves between two chains. */
 export interface MoveScope {
   /** Members of the chain that has the slot first. */
   readonly members: number
@@ -12,17 +12,20 @@ export interface MoveScope {
   readonly writes: number
   /** Strong reads that ask another server. Those that are answered at once are always checked. */
   readonly reads: number
-  /** Number of times that a client tries again although its server is alive. The old try may still arrive. */
+  /** How often a client may retry although its server is alive. The old try may still arrive. */
   readonly retries: number
-  /** Members that die for good. The last one of a chain does not. */
+  /** Number of members that crash permanently. The last member of a chain never does. */
   readonly crashes: number
-  /** Power cuts of a whole chain, after which its head returns. With any, the cluster does not sync. */
+  /**
+   * Number of power cuts of a whole chain, after which its head restarts. If above 0, the cluster does not
+   * sync.
+   */
   readonly powerCuts: number
   /** Number of times that the clock of a head may run ahead by one retry. */
   readonly hasty: number
   /**
-   * True: each server learns a new configuration at any moment. False: the members of one chain learn it
-   * together, while no message is on its way between them. The two chains are independent either way.
+   * If true, each server learns a new configuration at any moment. If false, the members of a chain learn it
+   * together, while no message is in flight between them. The two chains are independent either way.
    */
   readonly everyOrder: boolean
 }

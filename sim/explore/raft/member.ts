@@ -18,16 +18,16 @@ import type { LocalMachine } from '../local-states.ts'
 
 export type MemberEvent =
   | { readonly type: 'step'; readonly event: RaftEvent }
-  /** The oldest write that is on its way reaches the disk. */
+  /** The oldest pending write reaches the disk. */
   | { readonly type: 'sync' }
-  /** The member has not heard a leader for so long that it would vote for another. */
+  /** The member has not heard from a leader for so long that it would vote for another member. */
   | { readonly type: 'quiet' }
-  /** The member has not heard a leader for even longer, and asks for votes itself. */
+  /** The member has not heard from a leader for even longer, and starts an election. */
   | { readonly type: 'campaign' }
   | { readonly type: 'heartbeat' }
   | { readonly type: 'propose'; readonly command: number }
   | { readonly type: 'crash' }
-  /** `kept` of the writes that were on their way had reached the disk before the crash. */
+  /** The member restarts. `kept` of its pending writes had reached the disk before the crash. */
   | { readonly type: 'start'; readonly kept: number }
 
 export interface MemberEffects {
@@ -42,7 +42,7 @@ export interface MemberSummary {
   readonly commit: number
   readonly canSync: boolean
   readonly canQuiet: boolean
-  /** How many writes are on their way. */
+  /** Number of writes that have not reached the disk yet. */
   readonly pending: number
   readonly log: readonly HeldEntry[]
   /** The log as text, each entry as `index/term/command`. */
@@ -52,7 +52,7 @@ export interface MemberSummary {
 
 export interface MemberOptions {
   readonly ids: readonly MemberId[]
-  /** A rule that every member breaks. */
+  /** A Raft rule that is disabled in every member. */
   readonly broken: BrokenRaft | undefined
   readonly packets: Interner<RaftMessage>
 }
@@ -69,11 +69,12 @@ const LIMITS: RaftLimits = {
   electionTicksMin: 3,
   electionTicksMax: 4,
 }
-/** Every member waits as long as it may: the exploration, not the rng, chooses who campaigns first. */
+/** Always gives the longest election timeout, so that the exploration chooses who campaigns first. */
 const RNG = { next: () => 0.999 }
 
 /**
- * Write ids count from the last one that is durable: how many writes there were before makes no difference.
+ * Rules for serializing a member. Write ids are relative to the last durable write, because the number of
+ * earlier writes makes no difference.
  */
 function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
   const ahead = (write: unknown) => Math.max(0, Number(write) - lastDurable)
@@ -85,12 +86,12 @@ function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
       write: ahead,
       after: ahead,
       voteWrite: ahead,
-      grants: (grants) => (grants instanceof Set ? [...grants].sort() : grants), // only their number counts
+      grants: (grants) => (grants instanceof Set ? [...grants].sort() : grants), // their order does not matter
     },
     open: (value) => {
       if (value instanceof RaftLog)
         return { snapshot: value.snapshot, base: value.base, entries: logOf(value), bytes: null }
-      // The ledger also knows the pending writes. They are written down with the disk.
+      // The ledger also knows the pending writes, but those are serialized with the disk.
       return value instanceof WriteLedger
         ? { last: value.durableLast, all: value.lastPending === null }
         : undefined

@@ -1,15 +1,14 @@
 /**
- * Three coordinators in which anything may happen next (Ongaro & Ousterhout 2014): every order of deliveries,
- * of writes that reach disks, of timeouts, proposals and crashes, one at a time. The Raft cores are the real
- * ones.
+ * The model of three Raft coordinators (Ongaro & Ousterhout 2014). It allows every order of deliveries, disk
+ * writes, timeouts, proposals and crashes, one at a time. The Raft cores are the real code.
  *
- * What is left out, and why that hides nothing that the scope would show otherwise:
- * - Time is two facts: a member has not heard its leader for so long that it would vote for another
- *   (`quiet`), or so long that it campaigns. Ticks between them change nothing but counters.
- * - The first to campaign is m1. Before that all members are alike.
- * - A message that is never delivered is lost: with the order `any`, nothing else is needed to lose one.
- * - A crashed member that never starts again is one that is slow, to all others: every crash may be followed
- *   by a start.
+ * It makes these simplifications, which hide no bug that the scope would otherwise show:
+ * - Time is two events: a member has not heard from its leader for so long that it would vote for another
+ *   (`quiet`), or for so long that it campaigns. Ticks between them change only counters.
+ * - m1 campaigns first. Until then all members are symmetric.
+ * - There is no action that loses a message. With the order `any`, a message may simply never be delivered.
+ * - Every crash may be followed by a restart. To the others, a member that never restarts looks like a slow
+ *   one.
  */
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
@@ -42,13 +41,13 @@ import {
 
 export interface RaftScope {
   readonly members: number
-  /** Number of commands that clients propose, each once, to the member that leads. */
+  /** Number of commands that clients propose. Each is proposed once, to the leader. */
   readonly entries: number
   readonly crashes: number
   /** How often a member may call an election. */
   readonly campaigns: number
   readonly heartbeats: number
-  /** `any`: a message may overtake others and come as late as it likes. `fifo`: as links bring them. */
+  /** `any`: messages may be reordered and delayed without limit. `fifo`: each link keeps its order. */
   readonly network: 'any' | 'fifo'
 }
 
@@ -161,7 +160,7 @@ export class RaftModel implements Model {
     return actions
   }
 
-  /** The actions that happen sooner or later by themselves. */
+  /** Lists the progress actions: those that eventually happen by themselves. */
   #progress(state: Int32Array): number[] {
     const actions: number[] = []
     for (let to = 0; to < this.#count; to++) {
@@ -278,7 +277,10 @@ export class RaftModel implements Model {
     this.after[this.#historyAt] = this.#intern({ ...history, leaders: { ...history.leaders, [term]: who } })
   }
 
-  /** StateMachineSafety (Raft §5.4.3), and that what is committed would survive a power cut of everything. */
+  /**
+   * Checks StateMachineSafety (Raft §5.4.3), and that a committed entry would survive a power cut of all
+   * members.
+   */
   #checkApplied(who: string, { term }: MemberSummary, entry: LogEntry): void {
     const history = this.#histories.value(at(this.after, this.#historyAt))
     if (isSameEntry(entry, history.committed[entry.index - 1]?.entry)) return
@@ -297,7 +299,7 @@ export class RaftModel implements Model {
     return this.#progress(state).length === 0 ? this.#heals(state) : null
   }
 
-  /** Checks that, without more faults, fair time makes one member lead and all hold the same. */
+  /** Checks liveness: without further faults, a fair schedule elects one leader and makes all logs equal. */
   #heals(state: Int32Array): Wrong | null {
     let current = state.slice()
     const after: number[] = []
@@ -334,7 +336,10 @@ export class RaftModel implements Model {
     )
   }
 
-  /** The next action of fair time: the leader is heard. If nobody leads, all notice it, and one campaigns. */
+  /**
+   * The next timer action of a fair schedule: the leader sends a heartbeat. Without a leader, all members
+   * time out and one campaigns.
+   */
   #promotion(state: Int32Array, round: number): number {
     const members = this.#ids.map((_, i) => this.#member(state, i))
     const leader = this.#leaderOf(members)
