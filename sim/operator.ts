@@ -21,15 +21,15 @@ import type { Network } from './kernel/network.ts'
 import type { SimProcess } from './kernel/process.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** An order that did not get through is repeated after this time. */
+/** A failed order is retried after this time. */
 const AGAIN_MS = 500
 const SESSION_TIMEOUT_MS = 4000
-/** An operator notices after this time that the coordinators have lost something: from, to. */
+/** Range of the time that an operator needs to notice that the coordinators have lost data. */
 const NOTICED_MS = [2_000, 30_000] as const
 
 /**
- * The operator, who drains servers and overrides the rules by writing znodes, as `catenary chain` does. Each
- * order is repeated until it gets through.
+ * A simulated operator. It drains servers and overrides the rules by writing znodes, as `catenary chain`
+ * does. Each order is retried until it succeeds.
  */
 export class SimOperator {
   readonly process: SimProcess
@@ -38,7 +38,7 @@ export class SimOperator {
   #session: CoordinatorClient | null = null
   /** The newest order for each path. */
   readonly #orders = new Map<string, 'create' | 'delete'>()
-  /** Number of members that each chain is to have, as ordered last; null: nothing was ordered. */
+  /** The replication factor that was ordered last, or null if none was. */
   #replicas: number | null = null
   #slotOrders = 0
   #isRecovering = false
@@ -74,7 +74,7 @@ export class SimOperator {
     this.#order(BALANCE_ORDER_PATH, 'create')
   }
 
-  /** Changes how many members each chain is to have. */
+  /** Changes the replication factor of all chains. */
   scale(replicas: number): void {
     this.#replicas = replicas
     this.process.kernel.scheduler.promised()
@@ -84,7 +84,7 @@ export class SimOperator {
   async #scale(replicas: number): Promise<void> {
     if (this.#session === null || this.#replicas !== replicas) return // there is a newer order
     try {
-      // This may have to try again after a newer order has got through.
+      // Use the newest value, because `changeCluster` may retry after a newer order has succeeded.
       await changeCluster(this.#session, () => ({ replicationFactor: this.#replicas ?? replicas }))
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
@@ -110,14 +110,14 @@ export class SimOperator {
     })
   }
 
-  /** Orders slots to be moved to a chain, as `catenary slots move` does. @returns takes the order back. */
+  /** Orders a slot move, as `catenary slots move` does. @returns a function that cancels the order. */
   moveSlots(to: string, slots: readonly SlotRange[]): () => void {
     const path = slotOrderPath(`order-${String(++this.#slotOrders).padStart(10, '0')}-by-hand`)
     this.#order(path, 'create', slotOrderToJson({ to: asChainId(to), slots }))
     return () => this.#order(path, 'delete')
   }
 
-  /** Orders that this server seeds the chain with whatever it holds. */
+  /** Orders a reset of the chain, which restarts it from whatever data this server holds. */
   reset(config: ChainConfig, server: string): void {
     const path = resetPath(config.chain)
     const order = JSON.stringify({ server, incarnation: null })
@@ -126,8 +126,8 @@ export class SimOperator {
   }
 
   /**
-   * Does what `catenary coordinator recover --from-servers` does, and repeats it until there are no doubts
-   * left and nobody else has changed the tree meanwhile.
+   * Does what `catenary coordinator recover --from-servers` does. Retries until the result is unambiguous and
+   * no other client has changed the tree meanwhile.
    */
   recover(servers: readonly SimDataServer[]): void {
     this.#isRecovering = true
@@ -139,7 +139,7 @@ export class SimOperator {
     try {
       if (this.#session !== null && (await recoverTree(this.#session, servers))) {
         this.#isRecovering = false
-        // No server may have heard of the last order.
+        // Repeat the last order, because it may have been lost with the tree before any server saw it.
         if (this.#replicas !== null) void this.#scale(this.#replicas)
         return
       }

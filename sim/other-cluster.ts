@@ -12,9 +12,8 @@ const CLUSTER_ID = 'another'
 
 /**
  * A second cluster on the same network: one coordinator with its manager, and one data server. Our data
- * servers reach it where the addresses of our coordinators were given away. Its first incarnation resembles
- * coordinators that have lost their disks, with a fresh server that registers first. In later incarnations
- * the cluster has a history of its own.
+ * servers reach it when a fault reassigns our coordinators' addresses. In its first incarnation it looks like
+ * our coordinators after a disk loss, with a fresh server that registers first. Later it has its own history.
  */
 export class OtherCluster {
   readonly #ours: SimCluster
@@ -52,7 +51,7 @@ export class OtherCluster {
       )
   }
 
-  /** From now on our data servers reach its coordinator at the addresses of ours. */
+  /** Redirects our data servers from our coordinators' addresses to this cluster's coordinator. */
   takeAddresses(): void {
     const { network, servers, coordinatorNames } = this.#ours
     network.standIn = (from, to) =>

@@ -8,15 +8,16 @@ import { checkSurvives } from './rules/committed-entries.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /**
- * Primaries and their backups. The manager forms and changes them as it does chains. Nothing may be called
- * committed that a member could still lose.
+ * Observes primary/backup groups, which the manager forms and changes like chains. Checks that no entry is
+ * committed while a member could still lose it.
  */
 export class PrimaryBackupGroups extends CopyGroups {
   protected readonly sameness = 'CleanMeansCommitted'
 
   protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
     checkSurvives(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {
-      // A store applies late. The entry may have committed in its own epoch, before this newcomer was one.
+      // The store applies entries late. This one may have committed in an earlier epoch, before this member
+      // joined.
       if (!member.serving && entry.epoch < (stateAt(server, chain)?.config?.epoch ?? 0)) return true
       const found = this.servers.find(({ id }) => id === member.server)
       const replica = found === undefined ? null : (stateAt(found, chain)?.replica ?? null)
@@ -24,7 +25,7 @@ export class PrimaryBackupGroups extends CopyGroups {
     })
   }
 
-  /** Compares every copy that stands at the newest committed entry with the history. */
+  /** Compares each replica that has applied the newest committed entry with the history. */
   check(): void {
     for (const [chain, log] of this.logs) {
       for (const server of this.servers) {

@@ -7,7 +7,7 @@ import { CopyGroups } from './copy-groups.ts'
 import { RaftObserver } from './observer/raft-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** Quorums: Raft keeps the copies alike. Its five properties are checked over each group. */
+/** Observes groups that replicate with Raft, and checks Raft's five properties in each group. */
 export class QuorumGroups extends CopyGroups {
   protected readonly sameness = 'StateMachineSafety'
   readonly #rafts = new Map(
@@ -63,7 +63,7 @@ export function raftEntryCount(payload: Uint8Array): number {
   return message.type === 'append-entries' ? message.entries.length : 0
 }
 
-/** The server's member of a group; null while the process is down, or where it has none. */
+/** The server's Raft core for a group, or null if the process is down or is not in the group. */
 function raftAt(server: SimDataServer, chain: ChainId): Raft | null {
   const hosted = server.hosted(chain)
   return hosted instanceof QuorumHost ? hosted.raft : null

@@ -1,8 +1,7 @@
 /**
- * One member of a Raft ensemble that is moved by hand: the real core, a disk that forgets what was not
- * synced, and the messages that wait for that disk. The exploration, the page's board and the tests of the
- * core consist of such members. The simulator does not need them: it runs whole coordinators
- * (`sim/coordinator`).
+ * One Raft member that its caller drives step by step: the real core, a disk that loses unsynced writes, and
+ * the messages that wait for that disk. The exploration, the teaching page and the core's tests use it. The
+ * simulator runs whole coordinators instead (`sim/coordinator`).
  */
 
 import type { LogEntry, SnapshotMeta } from '../coordinator/raft/entry.ts'
@@ -32,7 +31,7 @@ export interface StoredSnapshot {
   readonly bytes: Uint8Array
 }
 
-/** The disk of a member, as it finds it at the start. */
+/** The content of a member's disk, as the member reads it at startup. */
 export interface RaftDisk {
   readonly hardState: HardState
   readonly entries: readonly LogEntry[]
@@ -45,7 +44,7 @@ export const EMPTY_DISK: RaftDisk = {
   snapshot: { meta: EMPTY_SNAPSHOT, bytes: new Uint8Array() },
 }
 
-/** One thing that the core asked to be made durable. */
+/** One write that the core has asked to make durable. */
 type RaftWrite = { readonly write: WriteId } & (
   | { readonly type: 'record'; readonly record: PersistRecord }
   | { readonly type: 'install'; readonly snapshot: StoredSnapshot }
@@ -87,15 +86,15 @@ export class RaftEffects {
 export interface RaftNodeOptions {
   readonly id: MemberId
   readonly voters: readonly MemberId[]
-  /** Reads the configuration that a snapshot brings. Default: no snapshot brings one. */
+  /** Reads the membership from a snapshot. Default: snapshots contain none. */
   readonly membershipIn?: (snapshot: StoredSnapshot) => Membership | null
   readonly limits: RaftLimits
   readonly rng: Rng
-  /** Default: an empty one. */
+  /** The initial content of the disk. Default: empty. */
   readonly disk?: RaftDisk
-  /** Called when a message leaves: everything that it promises is on the disk. */
+  /** Called to send a message, once the writes that it depends on are durable. */
   readonly send?: (to: MemberId, message: RaftMessage) => void
-  /** A rule that this member breaks. */
+  /** A Raft rule that is disabled in this member. */
   readonly broken?: BrokenRaft
 }
 
@@ -114,11 +113,11 @@ export class RaftNode {
   disk: RaftDisk
   /** What the disk will hold once all writes have reached it. */
   written: RaftDisk
-  /** Writes that are on their way to the disk, oldest first. */
+  /** Writes that have not reached the disk yet, oldest first. */
   pending: readonly RaftWrite[] = []
   /** Messages that wait for a write. */
   held: readonly HeldMessage[] = []
-  /** The newest write that the disk has reported. Writes count from 1 in each incarnation. */
+  /** The newest write that the disk has reported as durable. Writes count from 1 in each incarnation. */
   lastDurable = 0
   readonly #options: RaftNodeOptions
   #staged: Uint8Array[] = []
@@ -138,11 +137,10 @@ export class RaftNode {
     return createRaft({ self, voters, membership, hardState, entries, snapshot: snapshot.meta, rng, limits })
   }
 
-  // Lives.
+  // Crashing and restarting.
 
   /**
-   * Ends an incarnation. The writes that were on their way stay in `pending`: `start` says which of them
-   * arrived.
+   * Ends an incarnation. Unfinished writes stay in `pending`; `start` decides which of them reached the disk.
    */
   crash(): void {
     this.up = false
@@ -214,7 +212,7 @@ export class RaftNode {
 
   // The disk.
 
-  /** The oldest writes reach the disk; what waited for them goes on. */
+  /** Makes the oldest `count` writes durable, and releases the messages that waited for them. */
   sync(count = this.pending.length): RaftEffects {
     const done = this.pending.slice(0, count)
     const last = done.at(-1)
@@ -239,9 +237,9 @@ export class RaftNode {
   }
 
   /**
-   * The state machine's own snapshot is on the disk.
+   * Stores a snapshot of the member's own state machine on the disk.
    *
-   * @param options.keepsLog - the entries that it covers are still there after the next crash.
+   * @param options.keepsLog - if true, the entries that it covers are still in the log after the next crash.
    */
   compact(snapshot: StoredSnapshot, { keepsLog = false }: { readonly keepsLog?: boolean } = {}): RaftEffects {
     this.disk = withSnapshot(this.disk, snapshot, keepsLog)
@@ -259,9 +257,9 @@ export class RaftNode {
   }
 
   /**
-   * Term, vote and log never change unless something was persisted (Raft §5.1).
+   * Checks that term, vote and log never change without being persisted (Raft §5.1).
    *
-   * @throws where they differ from what was written.
+   * @throws if they differ from what was written.
    */
   checkPersisted(): void {
     const { term, votedFor, log, staleLogFrom } = this.raft
@@ -301,7 +299,7 @@ export function withSnapshot(disk: RaftDisk, snapshot: StoredSnapshot, keepsLog:
 const printEntries = (entries: readonly LogEntry[]): string =>
   `[${entries.map(({ index, term }) => `${index}t${term}`).join(' ')}]`
 
-/** Writes down what the core wants. */
+/** An outbox that records the effects of the core. */
 class Recorder implements RaftOutbox {
   readonly effects: RaftEffect[] = []
 

@@ -4,16 +4,18 @@ import type { FaultPlan } from './faults/plan.ts'
 import type { ReadyCounts } from './znode-client/ready-file.ts'
 
 /**
- * The reason why a run failed. `invariant`: an observer or an assertion in the code found a broken invariant.
- * `rule`: an observer found another rule broken, which docs/ARCHITECTURE.md states.
- * `history`: no order of the clients' operations explains what they saw. `stuck`: the cluster did not come
- * back in time after everything was healed. `bug`: an unexpected error was thrown.
+ * The reason why a run failed. The kinds:
+ * - `invariant`: an observer or an assertion in the code found a broken invariant.
+ * - `rule`: an observer found that another rule of docs/ARCHITECTURE.md was broken.
+ * - `history`: no order of the clients' operations explains their results.
+ * - `stuck`: the cluster did not recover in time after all faults had ended.
+ * - `bug`: an unexpected error was thrown.
  */
 export interface SimulationFailure {
   readonly kind: 'invariant' | 'rule' | 'history' | 'stuck' | 'bug'
   /** The failure in one line. */
   readonly what: string
-  /** Everything that helps to understand it. */
+  /** Further details that help to understand the failure. */
   readonly details: string
   /**
    * Virtual time of the step that failed, as in the trace. Null: the checker found the failure afterwards, in
@@ -52,10 +54,10 @@ export interface SimulationResult {
   readonly znodeOperations: Counts
   /** Null: the run had no Redis clients. */
   readonly redis: RedisResult | null
-  /** How the readings of a configuration behind a ready file ended. */
+  /** Outcomes of the reads in ZooKeeper's "ready znode" recipe (see znode-client/ready-file.ts). */
   readonly readings: ReadyCounts
   readonly plan: FaultPlan
-  /** Number of faults that happened: the first ones of the plan. */
+  /** Number of the plan's faults that were injected before the run ended. */
   readonly faultsDone: number
   /** Virtual time at which the plan began. The times of its faults count from here. */
   readonly faultsFromSeconds: number

@@ -35,27 +35,28 @@ export interface SimulationOptions {
   readonly replication?: Replication
   /** Whether Redis listeners and their clients take part. Default: see `hasRedis`. */
   readonly redis?: boolean
-  /** Replaces the hosts of `replication`: for mutants of them. */
+  /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
   readonly makeHost?: MakeSimHost
-  /** Is told every event. */
+  /** Receives every event of the run. */
   readonly trace?: TraceReader
 }
 
 /**
- * Virtual seconds within which a cluster must begin to serve, and must be whole after everything was healed.
+ * Time limits in virtual seconds: for a cluster to begin to serve, and to recover after the faults have
+ * ended.
  */
 const BEGIN_WITHIN_S = 120
 const WHOLE_WITHIN_S = 120
 const MOVE_WITHIN_S = 20
 
 /**
- * Runs a cluster under faults, then heals it, and checks everything that was seen (as FoundationDB does: Zhou
- * et al. 2021, §4). In the first phase faults happen while clients work, and an observer looks for broken
- * invariants after each step of each process. In the second phase everything is healed: the cluster must come
- * back to its full strength, every client must get its answers, and every key must be readable. At last the
- * checker examines the history that the clients saw.
+ * Runs a cluster under faults, heals it, and checks the results (as FoundationDB does: Zhou et al. 2021, §4).
+ * 1. Faults happen while clients work. An observer checks the invariants after each step of each process.
+ * 2. All faults end. The cluster must fully recover, every client must get its answers, and every key must be
+ *    readable.
+ * 3. The checker examines the history that the clients recorded.
  *
- * A run is a function of its options: the same options give the same trace on every machine.
+ * A run is deterministic: the same options give the same trace on every machine.
  *
  * @example
  * const { failure } = await simulate({ seed: 42 })
@@ -72,7 +73,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       ...shape,
       clients: plan.clients,
       followsTimeout: plan.kinds.includes('session-timeout'),
-      // Versions tell the order of writes only while none is lost.
+      // The check of the write order uses versions, which works only if no write can be lost.
       pipeliningClients: promisesOf(plan).writesStay ? shape.pipeliningClients : 0,
       znodeClients: promisesOf(plan).treeStays ? shape.znodeClients : 0,
     },
@@ -87,7 +88,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const redis = usesRedis ? new RedisRun(cluster, rng.fork('redis clients'), isProxy) : null
   const faults = await live(cluster, plan, redis)
   const { leasesHold, writesStay } = promisesOf(plan)
-  // Everything is promised of the coordinators' tree, whatever becomes of leases and chains.
+  // The coordinators' history is always checked, even if the store's guarantees do not apply in this run.
   const verdicts = [leasesHold && writesStay ? checkStore(cluster) : null, checkZnodes(cluster)]
   return resultOf(cluster, plan, faults, verdicts, redis?.check(plan) ?? null)
 }
@@ -95,8 +96,8 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
 /** Pauses of clients while the cluster recovers, which may take minutes. */
 const REST_MS = [10, 300] as const
 /**
- * Pauses of clients that hardly rest, so that batches and queues fill up. Such a run costs as much as many
- * others, so it is shorter.
+ * Range of the pauses of very busy clients, which fill batches and queues. Such a run is expensive, so it is
+ * shorter.
  */
 const HASTE = [1, 20] as const
 const HASTE_IS_SHORT = 4
@@ -123,7 +124,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     echoShare: rng.fork('echoes').pick([0, 0.3, 1]),
     edgeShare: edges.pick([0.02, 0.1, 0.3]),
     hashes: rng.fork('hashes').chance(0.3),
-    // Another part decodes the values at the bounds from their bytes.
+    // Use the codec more often, so that boundary values are also encoded and decoded.
     codec: rng.chance(0.05) || edges.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
@@ -137,7 +138,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
 }
 
 /**
- * A quorum with an even number of members is no better than one with one member less, so the number is odd.
+ * Draws the replication settings. A quorum gets an odd size, because an even size tolerates no more failures.
  */
 function drawReplication(
   rng: Rng,
@@ -150,21 +151,20 @@ function drawReplication(
   return {
     replication,
     replicationFactor: Math.min(servers, quorumRng.pick([3, 3, 5])),
-    // A snapshot is sent only where entries are gone, so entries go early.
+    // Small limits drop entries early, which forces snapshots to be sent.
     retainedBytesMax: quorumRng.pick([100, 1_000, 64 * 1024 * 1024]),
   }
 }
 
 /**
- * This share of the runs are storms of elections. Where elections are the only allowed fault, every run is
- * one.
+ * Share of the runs that are election storms. If elections are the only allowed fault, every run is a storm.
  */
 const STORM_SHARE = 1 / 8
 
 function isStorm(rng: Rng, options: SimulationOptions): boolean {
   const { plan, faults } = options
   if (plan !== undefined) return plan.storm === true
-  // A caller who describes the cluster does not want a storm, which has another one.
+  // A storm uses its own cluster shape, so it is not drawn if the caller has specified one.
   if (isDescribed(options) || options.redis === true) return false
   if (faults !== undefined && !faults.includes('elections')) return false
   return faults?.length === 1 || rng.fork('storm').chance(STORM_SHARE)
@@ -189,7 +189,10 @@ function hasRedis(rng: Rng, options: SimulationOptions): boolean {
   )
 }
 
-/** Redis clients do most of the work in such a run. Short chains leave proxies that are in few or none. */
+/**
+ * Draws a cluster for a run with Redis clients, which do most of the work. Chains are short, so that some
+ * proxies are members of few chains or none.
+ */
 function drawRedisShape(rng: Rng, options: SimulationOptions): ClusterShape {
   return {
     ...drawShape(rng, options),
@@ -216,7 +219,7 @@ function drawStormShape(rng: Rng, options: SimulationOptions): ClusterShape {
       [3, 60],
       [20, 300],
     ] as const),
-    // Elections that are short compared with the latency are often split.
+    // Short election timeouts, relative to the latency, cause many split votes.
     pace: rng.pick([0.4, 0.6, 1]),
     ...options.shape,
   }
@@ -274,12 +277,13 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   await mustSoon(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
   const nemesis = new Nemesis(faultTargetOf(cluster), plan)
   cluster.startClients()
-  // This client needs the simulator's programs, which those of Redis replace. Redis clients set times to live themselves.
+  // This client needs the simulator's programs, which a Redis run replaces. Redis clients test expiry
+  // themselves.
   const expiring = redis === null ? startExpiringKeys(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   await cluster.seconds(plan.durationMs / 1000)
-  // A failure ends the run before its time.
+  // A failure ends the run early.
   const lastedMs = cluster.failure === null ? plan.durationMs : (cluster.scheduler.nowUs - beganUs) / 1000
   const faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   nemesis.heal()

@@ -58,7 +58,7 @@ function checkParts(
   return trials.map((trial) => trial.verdict())
 }
 
-/** Ends as soon as one part is known to be wrong, however long the others would take. */
+/** Searches the parts round-robin, and stops as soon as one is found not to be linearizable. */
 function checkInSlices(trials: readonly Trial[]): void {
   for (let budget = FIRST_BUDGET; trials.some(({ found }) => found === null); budget *= 2)
     for (const trial of trials) if (trial.advance(budget)?.outcome === 'not-linearizable') return

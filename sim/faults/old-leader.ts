@@ -111,7 +111,7 @@ export class OldLeader {
   }
 
   /**
-   * Called when the rest of A's majority holds what A appended in its new term, but A's own disk does not.
+   * Crashes A once its followers hold what it appended in its new term. A's own disk does not hold it yet.
    */
   #spread(a: string, majority: readonly string[]): void {
     const isSpread = () => {

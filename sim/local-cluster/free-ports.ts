@@ -2,16 +2,15 @@ import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
 /**
- * The kernel takes the ports of outgoing connections from 32,768 on, so that one below can only be lost to
- * another server.
+ * Outgoing connections get ports from 32,768 upwards. So only another server can take a port in this range.
  */
 const [FIRST, LAST] = [10_000, 32_767]
 
 /**
- * Finds TCP ports that nothing uses now. Until this process ends, no other caller of this function on the
- * machine gets them: the servers that shall listen there may take their time to start.
+ * Finds unused TCP ports. They stay reserved against all other callers of this function on the machine until
+ * this process exits, so the servers may take their time to start.
  *
- * @throws No such ports were found, for example because `host` is not an address of this machine.
+ * @throws if no free ports were found, for example because `host` is not an address of this machine.
  */
 export async function freePorts(count: number, host = '127.0.0.1'): Promise<number[]> {
   const ports: number[] = []
@@ -24,8 +23,8 @@ export async function freePorts(count: number, host = '127.0.0.1'): Promise<numb
 }
 
 /**
- * Binds the UDP port of the same number, which nobody else needs. No two processes can hold it, and the
- * kernel frees it when its process ends.
+ * Locks a TCP port number by binding the UDP port of the same number. Only one process can hold that, and the
+ * kernel releases it when the process exits.
  */
 function claim(port: number): Promise<boolean> {
   const socket = createSocket('udp4').unref()

@@ -18,7 +18,7 @@ import { freePorts } from './free-ports.ts'
 import { LocalProcess } from './local-process.ts'
 import { NODE_ARGS } from './node-args.ts'
 
-/** The host on which a process runs, as the others and the parent dial it. */
+/** The host on which a process runs, as addressed by the other processes and the parent. */
 export interface LocalSite {
   readonly host: string
   /** The command that starts the program there (see `LocalProcess`). */
@@ -28,15 +28,15 @@ export interface LocalSite {
 export interface LocalClusterOptions {
   /** Holds data and logs of every process. It is created if absent. */
   readonly directory: string
-  /** The `catenary` program. */
+  /** The path of the `catenary` program. */
   readonly entry: string
   readonly coordinators?: number
   /**
-   * An ensemble that runs already, such as Apache ZooKeeper. Instead of coordinators, one manager `manager-1`
-   * is started.
+   * An external ensemble that is already running, such as Apache ZooKeeper. Instead of coordinators, one
+   * manager `manager-1` is started.
    */
   readonly ensemble?: { readonly addresses: readonly string[]; readonly tickMs: number }
-  /** Puts each data server into a zone that has its name. Default: false. */
+  /** Puts each data server into its own zone, named after the server. Default: false. */
   readonly ownZones?: boolean
   readonly servers?: number
   readonly chains?: number
@@ -54,16 +54,15 @@ export interface LocalClusterOptions {
    */
   readonly sessionTimeoutMs?: number
   readonly logLevel?: string
-  /** Whether servers have a Redis listener, and whether it answers for others. Default: none. */
+  /**
+   * Gives each server a Redis listener. With `proxy`, it also serves keys of other servers. Default: none.
+   */
   readonly redis?: 'cluster' | 'proxy'
   /** Options that every process gets as `CATENARY_...` variables. Default: none. */
   readonly env?: Readonly<Record<string, string>>
-  /**
-   * The cluster's secret, written to `secretFile` among the data. Default: none, and nobody has to prove who
-   * he is.
-   */
+  /** The cluster's secret, which is written to `secretFile`. Default: none, so there is no authentication. */
   readonly secret?: string
-  /** Default: all of them on 127.0.0.1. */
+  /** Chooses the host of each process. Default: 127.0.0.1 for all. */
   readonly site?: (name: string) => LocalSite
 }
 
@@ -81,12 +80,12 @@ const LOOPBACK: LocalSite = { host: '127.0.0.1', launcher: [] }
 export class LocalCluster {
   readonly options: LocalClusterOptions
   readonly coordinators: readonly LocalProcess[]
-  /** Managers of an ensemble that has none of its own. */
+  /** Separate manager processes, for an external ensemble. */
   readonly managers: readonly LocalProcess[]
   readonly servers: readonly LocalProcess[]
   readonly coordinatorAddresses: readonly string[]
   readonly #ports: ReadonlyMap<string, Ports>
-  /** Null: the cluster has none. */
+  /** The cluster's secret, or null if it has none. */
   readonly secret: ClusterSecret | null
 
   constructor(
@@ -113,7 +112,7 @@ export class LocalCluster {
     return [...this.coordinators, ...this.managers, ...this.servers]
   }
 
-  /** The servers as `connect` takes them: addresses over tcp, names over nats. */
+  /** The list of servers to pass to `connect`: addresses for tcp, names for nats. */
   get clientServers(): string[] {
     const tcp = (this.options.transport ?? 'tcp') === 'tcp'
     return this.servers.map(({ name }) => (tcp ? this.address(name) : name))
@@ -183,7 +182,7 @@ export class LocalCluster {
     return null
   }
 
-  /** Returns the name of the coordinator whose manager is in office; null while there is none. */
+  /** Returns the name of the coordinator that runs the active manager, or null if there is none. */
   async manager(): Promise<string | null> {
     for (const { name, isAwake } of this.coordinators)
       if (isAwake && (await this.coordinatorStatus(name))?.manager?.leads) return name
@@ -239,7 +238,7 @@ export class LocalCluster {
     }
   }
 
-  /** Null: the cluster has none. */
+  /** The path of the secret's file, or null if the cluster has no secret. */
   get secretFile(): string | null {
     return this.options.secret === undefined ? null : join(this.options.directory, SECRET_FILE)
   }
@@ -348,7 +347,7 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
       '--coordinator',
       client,
       ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
-      // These servers need no separate port for each other.
+      // Tells the server its Redis replica port. Here that is its peer port, so no extra port is needed.
       ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
       ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
       ...(options.ownZones ? ['--zone', name] : []),
@@ -359,7 +358,7 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
   return new LocalCluster(options, { coordinators, managers, servers, ports })
 }
 
-/** The arguments by which the first manager shapes a new cluster. */
+/** The arguments with which the first manager sets up a new cluster. */
 const shapeArguments = (options: LocalClusterOptions, sessionTimeoutMs: number): string[] => [
   '--chains',
   String(options.chains ?? 1),
@@ -374,8 +373,8 @@ const shapeArguments = (options: LocalClusterOptions, sessionTimeoutMs: number):
 ]
 
 /**
- * Writes the secret's file, and returns the environment of all processes. Other users of the machine can see
- * a command line, but not the credentials in an environment.
+ * Writes the secret's file, and returns the environment of all processes. Credentials go into the
+ * environment, because other users of the machine can see a command line.
  */
 function environmentOf(options: LocalClusterOptions) {
   const { directory, transport = 'tcp' } = options
@@ -385,7 +384,7 @@ function environmentOf(options: LocalClusterOptions) {
     ...options.env,
     CATENARY_TRANSPORT: transport,
     ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
-    // The caller chose these addresses, and so also who can reach them.
+    // The caller chose these addresses, and is responsible for who can reach them.
     ...(options.secret === undefined && options.site !== undefined && { CATENARY_INSECURE: 'true' }),
   }
 }

@@ -13,7 +13,9 @@ import { treeAccess } from '../../runtime/security/tree-access.ts'
 import type { LocalCluster } from './local-cluster.ts'
 
 const AGAIN_MS = 500
-/** More frequent requests would take a noticeable share of a small machine from the cluster. */
+/**
+ * The poll interval. Polling more often would take noticeable CPU time from the cluster on a small machine.
+ */
 const LOOK_EVERY_MS = 200
 const PATIENCE_MS = 120_000
 
@@ -28,7 +30,7 @@ export class LocalOperator {
     await this.#insist(() => changeCluster(this.#client, () => ({ replicationFactor })))
   }
 
-  /** Returns the chains that the cluster is to have. */
+  /** Orders a new number of chains, and returns the chains that the cluster will have. */
   scaleChains(count: number): Promise<ChainId[]> {
     return this.#insist(() => orderChains(this.#client, count))
   }
@@ -49,7 +51,7 @@ export class LocalOperator {
     )
   }
 
-  /** Waits until the manager has removed all other chains. */
+  /** Waits until the manager has removed the surplus chains. */
   untilChains(count: number): Promise<void> {
     return this.#until(`the cluster does not have ${count} chains`, async () => {
       const names = await this.#client.getChildren(PATHS.chains)
@@ -75,7 +77,7 @@ export class LocalOperator {
     return this.#client.close()
   }
 
-  /** Tries again while the coordinators are away. */
+  /** Retries an order while the coordinators are unavailable. */
   async #insist<Result>(order: () => Promise<Result>): Promise<Result> {
     for (const endMs = performance.now() + PATIENCE_MS; ; await sleep(AGAIN_MS)) {
       try {

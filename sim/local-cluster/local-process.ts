@@ -6,7 +6,7 @@ process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL')
 })
 
-/** One process of a local cluster. It ends when its parent does, however that happens. */
+/** One process of a local cluster. It exits when its parent exits, even if the parent is killed. */
 export class LocalProcess {
   readonly name: string
   readonly #entry: string
@@ -30,7 +30,7 @@ export class LocalProcess {
     nodeArgs?: readonly string[]
     logFile: string
     launcher?: readonly string[]
-    /** Added to the environment of this process, from which it inherits no credentials. */
+    /** Extra environment variables. The child inherits the rest from this process, except for credentials. */
     env?: Readonly<Record<string, string>>
   }) {
     this.name = options.name
@@ -50,7 +50,7 @@ export class LocalProcess {
     return this.#child !== null
   }
 
-  /** Whether it can answer: it runs, and no signal has stopped it. */
+  /** Whether the process can answer: it is running, and is not suspended by a signal. */
   get isAwake(): boolean {
     return this.isRunning && !this.#paused
   }
@@ -60,14 +60,14 @@ export class LocalProcess {
   }
 
   /**
-   * Starts the process, also a second time. Its output is appended to its log file.
+   * Starts or restarts the process. Its output is appended to its log file.
    *
    * @param entry - another build of the program, for an upgrade.
    */
   start(entry = this.#entry): void {
     if (this.#child !== null) return
     const descriptor = openSync(this.#logFile, 'a', 0o600)
-    // The channel only exists to be closed, so that the child notices when its parent is gone.
+    // The IPC channel carries no messages. The child sees it close when the parent exits.
     const [program = process.execPath, ...words] = [
       ...this.#launcher,
       process.execPath,
@@ -122,7 +122,10 @@ export class LocalProcess {
   }
 }
 
-/** The caller may be known to another cluster. With these variables, its processes would join that one. */
+/**
+ * Variables that children must not inherit. They may hold the caller's credentials for another cluster, which
+ * the children would then join.
+ */
 const CREDENTIALS = /^CATENARY_((FORMER_)?SECRET_FILE|USER|PASSWORD_FILE|TLS_\w+)$/
 
 const inherited = () =>

@@ -1,8 +1,8 @@
 /**
- * Memory settings of Node.js for each kind of process (OPERATIONS, "Options of Node.js"). A data server wants
- * short pauses: a small young generation, which it collects without waiting for other threads, and in which
- * all objects begin. Coordinators should fit beside everything else, so their memory may grow by 70 % before
- * it is collected, not fourfold.
+ * Memory settings of Node.js for each kind of process (OPERATIONS, "Options of Node.js"). A data server needs
+ * short GC pauses. So its young generation is small, is collected without helper threads, and receives all
+ * new objects. Coordinators should use little memory, so their heap may grow by only 70 % between
+ * collections, not fourfold.
  */
 export const NODE_ARGS = {
   server: ['--max-semi-space-size=8', '--no-allocation-site-pretenuring', '--no-parallel-scavenge'],

@@ -1,9 +1,11 @@
-/** Packages that only measurements and the torture use. They are not installed with this program. */
+/**
+ * Loads packages that only the benchmarks and the torture test use. They are not installed with this program.
+ */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-/** Finds a package beside this program, or where the command is run. @returns its file, or null. */
+/** Finds a package next to this program or in the working directory. @returns its file, or null. */
 function fileOf(name: string): string | null {
   for (const from of [import.meta.url, join(process.cwd(), 'package.json')])
     try {
@@ -16,7 +18,7 @@ function fileOf(name: string): string | null {
 
 const notInstalled = (name: string): string => `${name} is not installed: npm install --no-save ${name}`
 
-/** Says how to install a package that is missing. @returns null: it is installed. */
+/** Returns advice on how to install a missing package, or null if it is installed. */
 export const missingPackage = (name: string): string | null =>
   fileOf(name) === null ? notInstalled(name) : null
 

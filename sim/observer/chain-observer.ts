@@ -22,23 +22,23 @@ interface Chain {
   newest: ChainConfig | null
   /** Replicas by server, also those of servers that are down now. */
   readonly seen: Map<string, Seen>
-  /** An operator has ordered a reset. It counts until a replica serves by it. */
+  /** True from an operator's order to reset the chain until a replica serves in the reset chain. */
   overridden: boolean
   isRemoved?: true
 }
 
 /**
- * Checks the properties of a chain over all its replicas and all time. It is called after each step, or each
- * iteration, of a server, and looks only at what that can have changed.
+ * Checks the invariants of a chain over all its replicas and all time. It is called after each step or
+ * iteration of a server, and checks only what can have changed.
  */
 export class ChainObserver {
-  /** Is told each entry when the first replica calls it committed. */
+  /** Called for each entry when the first replica commits it. */
   onCommitted: (chain: string, entry: Entry) => void = () => {}
   readonly #view: ClusterView
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #chains = new Map<string, Chain>()
-  /** Servers whose disk was emptied, until they serve again. */
+  /** Servers whose disk was wiped, and that have not served since. */
   readonly #wiped = new Set<string>()
 
   constructor(view: ClusterView, options: ObserverOptions = {}) {
@@ -47,23 +47,23 @@ export class ChainObserver {
     this.#leasesHold = options.leasesHold ?? true
   }
 
-  // Events that others report.
+  // Events that are reported to this observer.
 
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     const chain = this.#chain(config.chain)
     checkSuccession(before, config, chain.overridden)
-    // Restored coordinators may commit the end of a move again, when the old owner has deleted its copy.
+    // Restored coordinators may commit the end of a move again, after the old owner has deleted its copy.
     const isRepeated = JSON.stringify(chain.configs.get(config.epoch)) === JSON.stringify(config)
     chain.configs.set(config.epoch, config)
-    // Members that have not heard of a removal go on among themselves. They have no slots.
+    // Members that do not know of the removal yet keep running among themselves, but they have no slots.
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
     if (!isRepeated) this.#checkMoved(before, config)
   }
 
   /**
-   * OneOwner: a chain that is given slots has committed exactly what the old owner has committed in them. The
-   * old owner has given them up, so this can no longer change.
+   * OneOwner: a chain that receives slots has committed exactly the same data in them as the old owner. The
+   * old owner has given the slots up, so its data can no longer change.
    */
   #checkMoved(before: ChainConfig | null, { chain, slots, moved }: ChainConfig): void {
     const gained = before === null ? [] : rangesWithout(slots, before.slots)
@@ -78,9 +78,9 @@ export class ChainObserver {
   }
 
   /**
-   * The coordinators have declared an incarnation over. A configuration may drop it from now on, so its lease
-   * must have run out (ARCHITECTURE §5). This check is stronger than one that waits for a stale read, which
-   * needs a write and a reader at the wrong moment.
+   * Called when the coordinators have expired an incarnation's session. A configuration may drop the server
+   * from now on, so its lease must have expired already (ARCHITECTURE §5). This check is stronger than
+   * waiting for a stale read, which needs a write and a reader at the wrong moment.
    */
   onServerExpired({ server, incarnation }: ServerRegistration): void {
     if (!this.#leasesHold) return
@@ -139,7 +139,7 @@ export class ChainObserver {
 
   // Checks.
 
-  /** Called after a step, or an iteration, of this server. */
+  /** Called after a step or an iteration of this server. */
   look(server: ServerView): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }
@@ -163,8 +163,8 @@ export class ChainObserver {
   }
 
   /**
-   * EpochFence: no replica goes back to an older configuration, and each obeys what the coordinators have
-   * committed under that epoch.
+   * EpochFence: no replica goes back to an older configuration, and each uses exactly the configuration that
+   * the coordinators have committed for its epoch.
    */
   #checkConfig(chain: Chain, seen: Seen, { config, self }: Replica): void {
     if (config === null) return
@@ -185,17 +185,16 @@ export class ChainObserver {
   }
 
   /**
-   * HandoffBeforeServing: a replica that begins to serve durably holds everything that was ever called
-   * committed.
+   * HandoffBeforeServing: a replica that begins to serve durably holds every entry that was ever committed.
    */
   #checkBegins(chain: Chain, replica: Replica): void {
     const { log, self, config, incarnation } = replica
-    // An incarnation that the newest configuration has dropped may hear late that it was handed off to. It
-    // has no lease, and commits nothing that the others lack.
+    // An incarnation that the newest configuration has dropped may receive its handoff late. That is
+    // harmless: it has no lease, and commits nothing that the other replicas lack.
     if (chain.newest !== null && sameIncarnation(chain.newest, { server: self, incarnation }) === null) return
     const alone = config?.members.filter(({ serving }) => serving).length === 1
     if (alone && (chain.overridden || !this.#sync)) {
-      // Loss is allowed here, by an operator's order or by a power cut without `sync`.
+      // Data loss is allowed here, after an operator's reset or a power cut without `sync`.
       chain.log.forgetAbove(log.last)
       if (chain.overridden) chain.overridden = false
     }
@@ -216,16 +215,16 @@ export class ChainObserver {
   #checkCommit(chain: Chain, seen: Seen, replica: Replica): void {
     const { log, self } = replica
     const upTo = log.commit.seq
-    // A replica may go back only when it starts over, with a snapshot or after a crash that lost an unsynced
-    // hint.
+    // A replica's commit point may go back only when it starts over: with a snapshot, or after a crash that
+    // lost an unsynced commit hint.
     must(
       'CleanMeansCommitted',
       upTo > seen.commit || !replica.serving,
       self,
       () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
     )
-    // A serving replica commits only what its log has received. A joiner may be ahead of its log, which then
-    // still contains entries that it has given up.
+    // A serving replica commits only entries that its log has received. A joiner's commit point may be ahead
+    // of its log, which then still contains discarded entries.
     const got = replica.serving ? seen.got : null
     const from = Math.min(seen.commit, upTo)
     let first: Entry | null = null
@@ -249,7 +248,7 @@ export class ChainObserver {
     })
   }
 
-  /** Entries that were trimmed, or that came as a snapshot, are known by the last of them only. */
+  /** If entries were trimmed or came in a snapshot, only the position of the last one can be checked. */
   #checkPosition(chain: Chain, position: Position, self: string): void {
     if (position.seq === 0) return
     const known = chain.log.at(position.seq)
@@ -262,8 +261,8 @@ export class ChainObserver {
   }
 
   /**
-   * A replica calls an entry committed before any other does. It must be a tail, and the whole chain must
-   * hold the entry.
+   * Checks the first replica that commits an entry. It must be a tail, and the whole chain must hold the
+   * entry.
    */
   #checkNews(chain: Chain, seen: Seen, replica: Replica, first: Entry): void {
     const { self } = replica
@@ -274,7 +273,8 @@ export class ChainObserver {
     // is no longer the tail.
     const before = seen.serving && wasTail(seen, self) ? seen.config : null
     const config = now ?? before
-    // It may have been the tail in between, or until its disk refused what the same event made it write.
+    // The replica may have been the tail in an epoch that we did not see, or until its disk failed in this
+    // event.
     if (config === null && (epochNow > epochBefore + 1 || (replica.storageFailed && epochNow > epochBefore)))
       return
     must(
@@ -303,8 +303,8 @@ export class ChainObserver {
     const { server, incarnation } = member
     const replica = chain.seen.get(server)?.replica
     if (replica === undefined || this.#wiped.has(server)) return true
-    // A member that has left that epoch behind may have discarded its copy. The serving members of the newer
-    // epoch answer for it.
+    // A member that has moved to a newer epoch may have discarded its copy. The serving members of the newer
+    // epoch are then responsible for the entry.
     const movedOn =
       replica.incarnation === incarnation
         ? !replica.serving && (replica.config?.epoch ?? 0) > epoch
@@ -337,7 +337,7 @@ export class ChainObserver {
 
   /**
    * ReadUnderLease: an incarnation that the newest committed configuration has dropped answers no strong read
-   * by itself.
+   * locally.
    */
   #checkReads(chain: Chain, seen: Seen, replica: Replica): void {
     const { counters, query, self, incarnation } = replica
@@ -356,8 +356,8 @@ export class ChainObserver {
   }
 
   /**
-   * A tail says under its lease what is committed. Call this for each `version-reply` with a commit that
-   * leaves a server, because the asker's own lease does not show that the tail had one.
+   * Checks that a tail holds a lease when it answers a version query. Call this for each `version-reply` with
+   * a commit that a server sends, because the asker's lease does not prove that the tail had one.
    */
   versionAnswered(replica: Replica): void {
     const { newest, log } = this.#chain(replica.chain)
@@ -403,9 +403,9 @@ export class ChainObserver {
 }
 
 /**
- * CleanMeansCommitted: a tail knows everything that was ever committed. Before it answers anything, it
- * commits all that the former tail can have shown. A tail of an old epoch may know less, but it has no lease
- * and cannot say so.
+ * CleanMeansCommitted: a tail knows of every commit so far. Before it answers anything, it commits all that
+ * the former tail can have returned to clients. A tail of an old epoch may know less, but it has no lease and
+ * cannot answer.
  */
 function checkTail({ last }: CommittedLog, replica: Replica): void {
   if (!replica.serving || !isTail(replica)) return
@@ -427,8 +427,8 @@ const wasTail = ({ config, incarnation }: Seen, self: string): boolean => {
 const holds = ({ log }: Replica, entry: Position): boolean => entry.seq < log.base.seq || log.has(entry)
 
 /**
- * Whether the reads of a query were answered: they no longer wait, and were not refused by a replica that
- * stopped serving.
+ * Whether the reads of a version query were answered: they no longer wait, and were not refused because the
+ * replica stopped serving.
  */
 function tookAnswer(replica: Replica, query: Query): boolean {
   const [read] = query.reads

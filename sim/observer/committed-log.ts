@@ -7,8 +7,8 @@ import { rangesHave, type SlotRange } from '../../protocol/slots.ts'
 import { must } from '../rules/violation.ts'
 
 /**
- * The one history of a chain: every entry that any replica ever called committed, and the state that they
- * make. Nothing in it may change or disappear.
+ * The single true history of a chain: every entry that any replica has ever committed, and the resulting
+ * state. Nothing in it may change or disappear.
  */
 export class CommittedLog {
   readonly chain: string
@@ -62,7 +62,7 @@ export class CommittedLog {
   }
 
   /**
-   * Removes the entries above `seq`, where their loss is allowed: after an operator's override, or after a
+   * Removes the entries above `seq`. Such a loss is allowed only after an operator's override, or after a
    * power cut without `sync`.
    */
   forgetAbove(seq: number): void {
@@ -88,15 +88,15 @@ export class CommittedLog {
       .join('\n')
   }
 
-  /** Whether this is the committed entry of its seq, and not one of another head. */
+  /** Whether this entry is the committed one at its seq, and not a different one that another head wrote. */
   isSame(entry: Entry): boolean {
     const known = this.at(entry.seq)
     return known !== null && (known === entry || (known.epoch === entry.epoch && sameWrites(known, entry)))
   }
 
   /**
-   * Compares a clean store that stands at the last seq with the history: keys, versions, values and expiries.
-   * This is slow.
+   * Compares a clean store that has applied the last seq with the history: keys, versions, values and expiry
+   * times. This is slow.
    */
   checkStore(store: CleanStore, who: string): void {
     const words = (key: Key) => () =>

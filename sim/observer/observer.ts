@@ -9,8 +9,8 @@ import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /**
  * Sees all processes at once and checks every invariant of protocol/invariants.ts, over all members and all
- * time. `lookAll` is cheap enough for each event. `check` looks at everything once more, now and then and at
- * the end. Both throw a `Violation`.
+ * time. `lookAll` is cheap enough to call after each event. `check` verifies the whole state, and is called
+ * occasionally and at the end. Both throw a `Violation`.
  *
  * @example
  * const observer = new Observer(view)
@@ -23,7 +23,7 @@ export class Observer {
   tree: TreeObserver
   readonly chains: ChainObserver
   readonly replicas: ReplicaObserver
-  /** The function that looks at a process, by the name of the process. */
+  /** The check function of each process, by process name. */
   readonly #looks = new Map<string, () => void>()
 
   constructor(view: ClusterView, options: ObserverOptions = {}) {
@@ -51,7 +51,7 @@ export class Observer {
     onServerMoved: (server) => this.replicas.onServerMoved(server),
   }
 
-  /** Called after each event of one process, where it is known which one ran. Other names are ignored. */
+  /** Checks one process after it has handled an event. Unknown names are ignored. */
   look(name: string): void {
     let look = this.#looks.get(name)
     if (look === undefined) {
@@ -78,9 +78,9 @@ export class Observer {
   }
 
   /**
-   * Looks at all processes. That costs almost nothing where nothing has changed, so it may follow each event
-   * of the scheduler. If it came later, a read that was answered under a lease could be checked by a
-   * configuration that did not exist yet.
+   * Checks all processes. This is almost free if nothing has changed, so call it after each event of the
+   * scheduler. A later call could check a read under a lease against a configuration that did not exist at
+   * the time of the read.
    */
   lookAll(): void {
     for (const coordinator of this.#view.coordinators) {
@@ -90,7 +90,7 @@ export class Observer {
     for (const server of this.#view.servers) this.lookAtServer(server)
   }
 
-  /** Looks at one server. This is also called between two messages that one iteration handles. */
+  /** Checks one server. This is also called between two messages of the same iteration. */
   lookAtServer(server: ServerView): void {
     this.chains.look(server)
     this.replicas.look(server)
@@ -105,8 +105,8 @@ export class Observer {
   }
 
   /**
-   * Makes the observer of one ZooKeeper client in one incarnation. Wrap the platform of the client with its
-   * `watching`.
+   * Creates the observer for one incarnation of a ZooKeeper client. Wrap the client's platform with the
+   * observer's `watching` method.
    */
   session(name: string): SessionObserver {
     return new SessionObserver(name, this.tree)
@@ -128,9 +128,9 @@ export class Observer {
   }
 
   /**
-   * All coordinators have lost what they had committed after the first `kept` entries. `remembered` returns
-   * the newest configuration of a chain that a data server remembers: the history of the chain goes on from
-   * there.
+   * Called when all coordinators have lost their committed entries after the first `kept`. `remembered`
+   * returns the newest configuration of a chain that any data server knows; the chain's history continues
+   * from there.
    */
   coordinatorsSetBack(kept: number, remembered: (chain: string) => ChainConfig | null): void {
     const entries = this.raft.committed.slice(0, kept)
@@ -148,7 +148,7 @@ export class Observer {
         if (replays) return
         const known = [newest.get(config.chain) ?? null, remembered(config.chain)]
         const before = known.reduce((a, b) => ((a?.epoch ?? 0) >= (b?.epoch ?? 0) ? a : b))
-        // The restored tree repeats configurations that are known.
+        // The restored tree repeats configurations that we have already seen.
         if (before !== null && config.epoch <= before.epoch) return
         newest.set(config.chain, config)
         onConfig(before, config)

@@ -20,7 +20,7 @@ interface Seen {
   term: Term
   votedFor: string | null
   commit: number
-  /** Term of the entry at each index that was looked at. Entries below are known to be equal. */
+  /** The term of the entry at each index, as last checked. */
   readonly terms: number[]
   last: number
   lastTerm: number
@@ -29,9 +29,9 @@ interface Seen {
 }
 
 /**
- * Checks Raft's five properties (Raft §5, Figure 3) over all members and all time: who led which term, what
- * was ever appended under an index and a term, and what was committed. It looks at one member after each of
- * its steps, and only at what is new there.
+ * Checks Raft's five properties (Raft §5, Figure 3) over all members and all time. It tracks the leader of
+ * each term, every entry by index and term, and the committed entries. After each step of a member, it checks
+ * only what is new at that member.
  */
 export class RaftObserver {
   readonly #view: ClusterView
@@ -45,7 +45,7 @@ export class RaftObserver {
   readonly #wiped = new Set<string>()
   readonly #onCommitted: (entry: LogEntry, who: string) => void
 
-  /** `onCommitted` is called once for each entry, in order, when the first member calls it committed. */
+  /** `onCommitted` is called once for each entry, in order, when the first member commits it. */
   constructor(
     view: ClusterView,
     onCommitted: (entry: LogEntry, who: string) => void = () => {},
@@ -61,7 +61,7 @@ export class RaftObserver {
     return this.#committed.map(({ entry }) => entry)
   }
 
-  /** An operator has emptied a member's disk, so the member has forgotten its promises. */
+  /** An operator has wiped a member's disk, so the member has forgotten its term, vote and log. */
   wiped(name: string): void {
     this.#seen.delete(name)
     this.#wiped.add(name)
@@ -107,8 +107,8 @@ export class RaftObserver {
   }
 
   /**
-   * Within one incarnation a term never goes back, and the vote in a term never changes. Across restarts, a
-   * vote that was never sent may be lost.
+   * Within one incarnation the term never decreases, and the vote in a term never changes. A restart may lose
+   * a vote that was never sent.
    */
   #checkPromises(name: string, seen: Seen, raft: Raft): void {
     must('ElectionSafety', raft.term >= seen.term, name, () => `term ${raft.term} after term ${seen.term}`)
@@ -155,8 +155,7 @@ export class RaftObserver {
     for (let index: number = log.last; index > log.base.lastIndex; index--) {
       const term = log.termAt(asLogIndex(index))
       if (term === null) break
-      // An equal entry means that everything below is equal, unless the log was cut and grew again above an
-      // entry that stayed.
+      // Stop at an entry that was already checked: by LogMatching, the entries below it are unchanged too.
       if (index <= seen.last && terms[index] === term) break
       terms[index] = term
       this.#checkEntry(name, raft, index, term)
@@ -214,7 +213,7 @@ export class RaftObserver {
   }
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
-    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry
+    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry before the wipe
     const view = this.#view.coordinators.find((one) => one.name === voter)
     const member = view?.raft ?? this.#seen.get(voter)?.raft
     return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)
@@ -236,8 +235,8 @@ export class RaftObserver {
 }
 
 /**
- * Most events change nothing that the observer must check. A log that was cut and grew to the same length in
- * one step has another last term.
+ * True if nothing relevant has changed, as after most events. A log that was truncated and regrown to the
+ * same length in one step is detected by its last term.
  */
 const isUnchanged = (seen: Seen, raft: Raft): boolean =>
   seen.raft === raft &&

@@ -18,24 +18,24 @@ interface Seen {
   serving: boolean
   leaseUntil: number
   downstream: Replica['downstream']
-  /** The configuration and the incarnation for which it was last found right that the replica serves. */
+  /** The configuration and the incarnation for which the replica's right to serve was last verified. */
   servesBy: ChainConfig | null
   servesAs: number
-  /** The least that the replica held when it answered the handshake of that link. */
+  /** A lower bound on the last seq that the replica held when it answered the handshake of that link. */
   heldAtLink: number
 }
 
-/** Knowledge of the chain's observer. */
+/** What this observer needs to know from the chain's observer. */
 interface Known {
-  /** Newest entry that any replica ever called committed. */
+  /** The newest seq that any replica has ever committed. */
   committed(chain: string): number
   /** Newest configuration that the coordinators have committed. */
   config(chain: string): ChainConfig | null
 }
 
 /**
- * Checks rules of the chain where they are broken, whether or not a client reads something wrong because of
- * it. That would need a write, a reader and a second fault at the right moment.
+ * Checks the chain's rules at the moment when a replica breaks them. Waiting for a wrong read would miss many
+ * violations: it needs a write, a reader and a second fault at the right moment.
  */
 export class ReplicaObserver {
   readonly #view: ClusterView
@@ -43,11 +43,11 @@ export class ReplicaObserver {
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #seen = new WeakMap<Replica, Seen>()
-  /** The newest incarnation of each server that the coordinators have declared over. */
+  /** The newest incarnation of each server whose session the coordinators have expired. */
   readonly #expired = new Map<string, Incarnation>()
   /** The time of each server's newest renewal, on its own clock, and its session timeout. */
   readonly #renewed = new Map<string, { readonly atMs: number; readonly sessionTimeoutMs: number }>()
-  /** Chains that an operator has ordered to be seeded anew. Their committed entries no longer count. */
+  /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
   readonly #overridden = new Set<string>()
 
   constructor(view: ClusterView, known: Known, options: ObserverOptions = {}) {
@@ -70,13 +70,16 @@ export class ReplicaObserver {
     if (view !== undefined) this.#renewed.set(server, { atMs: view.nowMs(), sessionTimeoutMs })
   }
 
-  /** ReadUnderLease: nothing rests on a session when the registration leaves it for another one. */
+  /**
+   * ReadUnderLease: when a server's registration moves to a new session, no lease or delegation of the old
+   * session may remain.
+   */
   onServerMoved(server: string): void {
     const view = this.#view.servers.find(({ name }) => name === server)
     for (const { chain, config, leaseUntil, delegations } of view?.replicas?.values() ?? [])
       must(
         'ReadUnderLease',
-        // The server has dropped the replica of a removed chain, and no longer tells it about leases.
+        // The server has dropped the replica of a removed chain, and no longer updates its lease.
         config?.removed === true || (leaseUntil === 0 && delegations.count === 0),
         server,
         () =>
@@ -86,12 +89,12 @@ export class ReplicaObserver {
   }
 
   /**
-   * ReadUnderLease: a replica that a configuration drops has stopped answering before, because its lease has
-   * run out or because it was asked to leave.
+   * ReadUnderLease: a replica must have stopped answering before a configuration drops it, because its lease
+   * has expired or because it was asked to leave.
    */
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     if (before === null || !this.#leasesHold || this.#overridden.has(config.chain)) return
-    if (config.removed) return // its members have no slots whose keys they could show
+    if (config.removed) return // a removed chain has no slots, so its members serve no keys
     for (const member of before.members) {
       if (sameIncarnation(config, member) !== null) continue
       const view = this.#view.servers.find(({ name }) => name === member.server)
@@ -136,9 +139,9 @@ export class ReplicaObserver {
   }
 
   /**
-   * ReadUnderLease: a lease counts from the moment when its renewal was sent, which is before it was
-   * committed. So it ends before the session can (ARCHITECTURE §5). A renewal that arrives late does not
-   * revive an incarnation that is over.
+   * ReadUnderLease: a lease counts from the moment when its renewal was sent, which is before the renewal was
+   * committed. So the lease expires before the session can (ARCHITECTURE §5). A late renewal does not revive
+   * an expired incarnation.
    */
   #checkLease(server: ServerView, seen: Seen, replica: Replica): void {
     seen.leaseUntil = replica.leaseUntil
@@ -165,7 +168,7 @@ export class ReplicaObserver {
     )
   }
 
-  /** AckAfterDurable: the disk would bring back everything that a replica calls durable. */
+  /** AckAfterDurable: everything that a replica reports as durable would survive a power cut. */
   #checkDurable(server: ServerView, seen: Seen, replica: Replica): void {
     const grows = replica.walDurable > seen.walDurable || seen.incoming !== null
     seen.walDurable = replica.walDurable
@@ -183,7 +186,7 @@ export class ReplicaObserver {
   }
 
   /**
-   * HandoffBeforeServing: a replica that was handed off to durably holds everything that its predecessor held
+   * HandoffBeforeServing: after a handoff, the replica durably holds everything that its predecessor held
    * then.
    */
   #checkHandoff(seen: Seen, replica: Replica): void {
@@ -206,8 +209,9 @@ export class ReplicaObserver {
   }
 
   /**
-   * CleanMeansCommitted: any serving member could become the tail, and would then have to commit everything
-   * that a tail has ever shown. So it knows that this is durable here and above, and never forgets it.
+   * CleanMeansCommitted: any serving member could become the tail, and must then commit everything that a
+   * tail has ever returned. So each must know that those entries are durable at itself and at all its
+   * predecessors.
    */
   #checkHeir(replica: Replica): void {
     const { chain, self, incarnation } = replica
@@ -226,8 +230,8 @@ export class ReplicaObserver {
   }
 
   /**
-   * ReadUnderLease: the tail names a commit point under its own lease, and not after it was asked to leave
-   * (ARCHITECTURE §5).
+   * ReadUnderLease: the tail answers a version query only under its own lease, and not after it was asked to
+   * leave (ARCHITECTURE §5).
    */
   versionAnswered(replica: Replica, epoch: number): void {
     // The replica may have adopted another epoch in the same iteration. Then the answer still belongs to the
@@ -248,13 +252,14 @@ export class ReplicaObserver {
   }
 
   /**
-   * EpochFence: a message of an older epoch changes nothing. @returns a function to call after the message
-   * was handled; null where the message may change something.
+   * EpochFence: a message of an older epoch changes nothing.
+   *
+   * @returns a check to call after the message was handled, or null if the message may change the state.
    */
   fence(replica: Replica, message: ChainMessage): (() => void) | null {
     const { config } = replica
     if (config === null || message.type === 'config' || message.epoch >= config.epoch) return null
-    if (message.type.startsWith('slots-')) return null // it comes from another chain
+    if (message.type.startsWith('slots-')) return null // these messages come from another chain
     const before = stateOf(replica)
     return () => {
       const after = stateOf(replica)
@@ -287,7 +292,7 @@ function replicaOf(view: ServerView | undefined, chain: string): Replica | null 
 }
 
 /**
- * A serving replica is named, with this very incarnation, by its configuration, and its session is not over.
+ * Checks that a serving replica is in its configuration with its current incarnation, and has a live session.
  */
 function checkServes({ chain, self, incarnation, alive, config }: Replica): void {
   must(
@@ -304,7 +309,9 @@ const SHARE_THE_NEXT = {
   section: '3.3',
 }
 
-/** The answer to a version query that was sent before a read arrived may be older than the read. */
+/**
+ * Checks that no read uses a version query that was sent before the read arrived: its answer may be stale.
+ */
 function checkQuery({ query, chain, self }: Replica): void {
   const read = query?.reads.at(-1)
   if (query === null || read === undefined || read.since <= query.askedAt) return

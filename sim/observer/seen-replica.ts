@@ -42,7 +42,7 @@ export const newSeen = (replica: Replica): Seen => ({
   linked: false,
 })
 
-/** Most events change nothing that the observer must check. */
+/** True if nothing has changed that the observer must check, as after most events. */
 export const isUnchanged = (seen: Seen, replica: Replica): boolean =>
   seen.last === replica.log.last &&
   seen.commit === replica.log.commit.seq &&

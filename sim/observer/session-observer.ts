@@ -13,9 +13,9 @@ import type { ReplyHeader, WatcherEvent } from '../../protocol/zookeeper/records
 import { must } from '../rules/violation.ts'
 import type { WatchKind } from './tree-observer.ts'
 
-/** What a session's observer asks about the committed tree. */
+/** What a session's observer needs to know about the committed tree. */
 export interface TreeHistory {
-  /** Newest committed change. */
+  /** The zxid of the newest committed change. */
   readonly zxid: number
   /** Zxid of the first change of this kind after `after`, or null. */
   firstChange(kind: WatchKind, path: string, after: number): number | null
@@ -29,10 +29,11 @@ interface Sent {
 }
 
 /**
- * Checks what one ZooKeeper client sees of its sessions. Replies come in the order of its requests
- * (SessionFifo). Zxids never go back over all connections of a session (ZxidMonotone). No reply shows a state
- * in which a watched znode has changed before the event that reports the change (WatchBeforeRead). The
- * observer reads the packets of both directions, so it trusts neither end.
+ * Checks the session guarantees of one ZooKeeper client. It reads the packets in both directions, so it
+ * trusts neither end.
+ * - SessionFifo: replies come in the order of the requests.
+ * - ZxidMonotone: zxids never decrease, across all connections of a session.
+ * - WatchBeforeRead: the event for a change of a watched znode comes before any reply that shows the change.
  */
 export class SessionObserver {
   readonly name: string
@@ -44,9 +45,9 @@ export class SessionObserver {
   #written = 0
   /** The zxid at which the oldest outstanding watch was set, by kind and path. */
   readonly #watches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
-  /** Watches of the connection before this one. */
+  /** The watches of the previous connection. */
   #forgotten: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
-  /** Replies that nobody has taken yet, by xid. */
+  /** Reply headers that `takeReply` has not returned yet, by xid. */
   readonly #replies = new Map<number, ReplyHeader>()
   /** The mzxid that was read last, by path. */
   readonly #read = new Map<string, number>()
@@ -79,8 +80,8 @@ export class SessionObserver {
   }
 
   /**
-   * Returns the header of the reply to this request, once; null: there was none. The client itself does not
-   * pass on the zxid of a reply, which histories need.
+   * Removes and returns the header of the reply to this request, or null if there was none. Histories need
+   * the reply's zxid, which the client does not expose.
    */
   takeReply(xid: number): ReplyHeader | null {
     const reply = this.#replies.get(xid) ?? null
@@ -108,8 +109,7 @@ export class SessionObserver {
   }
 
   /**
-   * A member forgets watches with the connection. The client sets those that it still wants again at the next
-   * one.
+   * A member forgets the watches of a closed connection. The client sets them again on its next connection.
    */
   setAgain(request: Extract<Request, { type: 'setWatches' }>): void {
     const kinds = { data: [...(request.data ?? []), ...(request.exist ?? [])], child: request.child ?? [] }
@@ -122,16 +122,16 @@ export class SessionObserver {
   }
 
   /**
-   * Departs: a znode was created and deleted again while the client was away. A watch on its existence is not
-   * told, as in ZooKeeper, because the znode is still absent. The watch counts from here on.
+   * Departs: if a znode was created and deleted again while the client was disconnected, a watch on its
+   * existence does not fire. ZooKeeper behaves the same. The watch counts from this zxid on.
    */
   stillAbsent(paths: readonly string[], zxid: number): void {
     for (const path of paths) if (this.#watches.data.has(path)) this.#watches.data.set(path, zxid)
   }
 
   /**
-   * A connection offers the newest zxid that its session has seen. With a lower one, a member that is behind
-   * would accept the session.
+   * Checks that a new connection offers the newest zxid that its session has seen. With a lower one, a member
+   * that lags would accept the session.
    */
   offered(session: bigint, lastZxidSeen: number): void {
     if (session === 0n || session !== this.#session) return
@@ -240,7 +240,7 @@ interface StatSeen {
 class ObservedConnection {
   readonly #observer: SessionObserver
   readonly #sent: Sent[] = []
-  /** The absent znodes of each `setWatches` without an answer. */
+  /** For each unanswered `setWatches`, the paths that it watches as absent. */
   readonly #absent: string[][] = []
   readonly #out = new FrameSplitter()
   readonly #in = new FrameSplitter(64 * 1024 * 1024)

@@ -18,7 +18,7 @@ const CHAINS = `${PATHS.chains}/`
 const SERVERS = `${PATHS.servers}/`
 const TEXT = new TextDecoder()
 
-/** Is told what the coordinators have committed. */
+/** Receives the changes that the coordinators have committed. */
 export interface TreeListener {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
@@ -34,8 +34,8 @@ export interface TreeListener {
 export type WatchKind = 'data' | 'child'
 
 /**
- * The tree as the committed log makes it: each entry is applied here once more when it is committed. It says
- * what was true at each zxid, whichever members are up, and the trees of members must be equal to it.
+ * The reference tree: each entry is applied here when it is committed. It tells what was true at each zxid,
+ * whichever members are up. The members' trees must equal it.
  */
 export class TreeObserver {
   readonly #view: ClusterView
@@ -46,8 +46,8 @@ export class TreeObserver {
   readonly #changes: Record<WatchKind, Map<string, number[]>> = { data: new Map(), child: new Map() }
 
   /**
-   * The connection that has each session, the order of that connection's last write, and for each member the
-   * newest connection that had the session.
+   * For each session: the connection that owns it, the sequence number of that connection's last write, and
+   * the newest connection that has owned it at each member.
    */
   readonly #owners = new Map<bigint, { owner: Owner; order: number; readonly newest: Map<number, number> }>()
 
@@ -119,9 +119,9 @@ export class TreeObserver {
   }
 
   /**
-   * SessionFifo, checked where it is decided: the writes of a session take effect in the order in which each
-   * connection sent them. No write of a connection takes effect after the session has left it, because
-   * neither that connection nor an older one ever gets the session back.
+   * Checks SessionFifo as commands are applied: the writes of a session take effect in the order in which
+   * each connection sent them. Once a session has left a connection, no write of that connection takes
+   * effect, because the session never returns to it or to an older one.
    */
   #checkOrder(command: Command, result: ApplyResult, who: string): void {
     const { owner, order } = command
@@ -187,7 +187,7 @@ export class TreeObserver {
     else if (zxids.at(-1) !== zxid) zxids.push(zxid)
   }
 
-  /** Called after a step of this member: it has applied nothing that is not committed. */
+  /** Called after a step of this member. Checks that it has applied only committed entries. */
   look({ name, tree }: CoordinatorView): void {
     if (tree === null) return
     must(
@@ -198,7 +198,7 @@ export class TreeObserver {
     )
   }
 
-  /** Compares the trees of members that stand at the newest zxid byte by byte, which is slow. */
+  /** Compares the trees of all members that have applied the newest zxid, byte by byte. This is slow. */
   check(): void {
     checkOwners(this.tree, 'the committed log')
     let mine: string | null = null

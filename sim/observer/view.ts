@@ -6,7 +6,7 @@ import type { ChainId, Position } from '../../protocol/ids.ts'
 /** One coordinator, as the observer sees it. */
 export interface CoordinatorView {
   readonly name: string
-  /** The member's core, another object in each incarnation; null while the process is down. */
+  /** The member's Raft core, or null while the process is down. Each incarnation has a new object. */
   readonly raft: Raft | null
   /** The tree of its state machine; null while the process is down. */
   readonly tree: ZnodeTree | null
@@ -15,15 +15,13 @@ export interface CoordinatorView {
 /** One data server, as the observer sees it. */
 export interface ServerView {
   readonly name: string
-  /**
-   * Replicas of the running incarnation, other objects in each incarnation; null while the process is down.
-   */
+  /** The server's replicas, or null while the process is down. Each incarnation has new objects. */
   readonly replicas: ReadonlyMap<ChainId, Replica> | null
-  /** Time of the process's own clock, by which leases are counted. It runs on during a pause. */
+  /** The time on the process's own clock, which leases use. It keeps running during a pause. */
   nowMs(): number
   /**
-   * Whether the disk would certainly keep this very entry, or a state that includes it, in a power cut now;
-   * also while the process is down. Absent: the replica's own belief (`walDurable`) is used.
+   * Whether this exact entry, or a state that includes it, would survive a power cut now. It also works while
+   * the process is down. If absent, the replica's own `walDurable` is trusted.
    */
   durablyHolds?(chain: ChainId, position: Position): 'entry' | 'state' | null
 }
@@ -34,7 +32,7 @@ export interface ClusterView {
   readonly servers: readonly ServerView[]
 }
 
-/** The promises depend on how the cluster is set up, and on what the run does to it. */
+/** Options that determine which guarantees apply in a run. */
 export interface ObserverOptions {
   /**
    * A power cut may lose committed entries with `interval` or `memory`. Then what survives becomes the
@@ -42,7 +40,7 @@ export interface ObserverOptions {
    */
   readonly durability?: 'sync' | 'interval' | 'memory'
   /**
-   * False where clocks differ by more than leases allow: then nothing is promised of leases. Default: true.
+   * False if clocks drift by more than leases allow, so that lease guarantees do not apply. Default: true.
    */
   readonly leasesHold?: boolean
 }

@@ -15,7 +15,7 @@ interface Cached {
   readonly keys: readonly Key[]
   readonly replies: string
   readonly askedUs: number
-  /** The invalidation that the server owes, because the replies are no longer true. */
+  /** The invalidation that the server must send, because the cached replies are stale. */
   debt: Debt | null
 }
 
@@ -24,7 +24,10 @@ const READS_PER_ROUND = 2
 
 export class CacheClient extends ListeningClient {
   protected readonly rule = 'a cached key that changes is invalidated'
-  /** A server flushes the caches after 3 s of silence. */
+  /**
+   * The server must tell its clients to flush their caches after 3 s without contact. This many pings take
+   * longer.
+   */
   protected readonly pingsMax = 11
   #cache: Cached[] = []
   #database = 0

@@ -9,7 +9,7 @@ export type GroupVerdict =
   | { readonly outcome: 'linearizable' | 'unknown' }
   | { readonly outcome: 'not-linearizable'; readonly details: string }
 
-/** Effort for one group, in configurations of the search. Nearly all need fewer than two hundred. */
+/** Search limit for one group, in configurations. Nearly all groups need fewer than two hundred. */
 const CONFIGURATIONS_MAX = 30_000
 
 /**

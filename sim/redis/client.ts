@@ -6,16 +6,16 @@ import type { RedisContext } from './context.ts'
 import { PORT, REPLICA_PORT } from './listener.ts'
 import { isRefusal, isUncertain, movedTo, type Reply, type Words } from './resp.ts'
 
-/** A client closes a connection that has answered nothing for this long: from, to. */
+/** Range of the time without a reply after which a client closes its connection. */
 const PATIENCE_MS = [1_000, 15_000] as const
-/** Clients rest this many times longer while the cluster recovers, which may take minutes. */
+/** Clients pause this many times longer while the cluster recovers, which may take minutes. */
 const SLOWER_WHEN_HEALED = 4
 export const RETRY_MS = 200
 
 /** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
 export abstract class RedisClient implements FurtherClient {
   readonly name: string
-  /** Says what the client still waits for; null: it has done its last checks. */
+  /** Describes what the client still waits for, or null once it has done its final checks. */
   waitsFor: string | null = 'a reply'
   protected readonly context: RedisContext
   protected readonly rng: Rng
@@ -69,7 +69,7 @@ export abstract class RedisClient implements FurtherClient {
     return new Promise((resolve) => this.after(ms, resolve))
   }
 
-  /** Rests between two rounds. A reconfiguration ends the rest, because most faults show during one. */
+  /** Pauses between two rounds. A reconfiguration ends the pause, because most bugs appear during one. */
   protected rest([from, to]: readonly [number, number]): Promise<void> {
     const ms = this.rng.scale(from, to) * (this.context.phase === 'faults' ? 1 : SLOWER_WHEN_HEALED)
     return new Promise((resolve) => {
@@ -104,7 +104,7 @@ export abstract class RedisClient implements FurtherClient {
     return connection
   }
 
-  /** Repeats a request, which may be repeated, until it succeeds. It follows `MOVED`. */
+  /** Retries an idempotent request until it succeeds. Follows `MOVED` redirects. */
   protected async insist(first: string, words: Words): Promise<Reply> {
     for (let address = first; ; await this.sleep(RETRY_MS)) {
       const reply = await this.connectionTo(address).ask(words)

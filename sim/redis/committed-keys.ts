@@ -10,7 +10,10 @@ export interface KeyChange extends Write {
   readonly chain: string
 }
 
-/** The true keys of the cluster over time, from the entries that the observer has seen committed. */
+/**
+ * The true state of the cluster's keys over time, built from the committed entries that the observer has
+ * seen.
+ */
 export class CommittedKeys {
   readonly #changes = new Map<Key, KeyChange[]>()
   readonly #store = new MemoryStore()
@@ -44,7 +47,7 @@ export class CommittedKeys {
     return (this.#changes.get(key)?.at(-1)?.atUs ?? -1) >= sinceUs
   }
 
-  /** Whether a key has existed all the time since then, and could not expire. */
+  /** Whether a key has existed continuously since `sinceUs`, and could not have expired. */
   stayedSince(key: Key, sinceUs: number): boolean {
     return this.#statesSince(key, sinceUs).every(
       (state) => state?.value != null && state.expiresAtWallMs === 0,
@@ -55,7 +58,7 @@ export class CommittedKeys {
     return this.#statesSince(key, sinceUs).some((state) => state?.value != null)
   }
 
-  /** Returns the last change before that time, and all later ones. Undefined: there was none before. */
+  /** Returns the last change before `sinceUs` (undefined if there was none), and all later changes. */
   #statesSince(key: Key, sinceUs: number): (KeyChange | undefined)[] {
     const changes = this.#changes.get(key) ?? []
     const last = changes.findLastIndex(({ atUs }) => atUs < sinceUs)

@@ -4,9 +4,9 @@ import type { Link } from '../kernel/connection.ts'
 import { encodeRequest, type Reply, readReply, type Words } from './resp.ts'
 
 interface ConnectionOptions {
-  /** `server:port`. */
+  /** The server's address, as `server:port`. */
   readonly address: string
-  /** Returns how long the client waits for a reply before it closes the connection; null: for ever. */
+  /** Returns how long the client waits for a reply before it closes the connection, or null for no limit. */
   patienceMs(): number | null
   onSent(words: Words): void
 }
@@ -20,7 +20,7 @@ export class RedisConnection {
   readonly address: string
   readonly server: string
   isOpen = true
-  /** Receives what the server says by itself. */
+  /** Receives the server's push messages. */
   onPush: (message: readonly Reply[]) => void = () => {}
   readonly #site: SimSite
   readonly #incarnation: SimIncarnation
@@ -45,8 +45,8 @@ export class RedisConnection {
   }
 
   /**
-   * Sends a request, together with all others of this moment. `onReply` is called in the order of the
-   * connection's bytes, so before any later push. It gets null if the connection ends first.
+   * Sends a request, batched with all others of this moment. `onReply` is called in wire order, so before any
+   * later push. It receives null if the connection closes first.
    */
   send(words: Words, onReply: (reply: Reply | null) => void = () => {}): void {
     if (!this.isOpen) return onReply(null)

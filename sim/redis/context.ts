@@ -13,18 +13,21 @@ export interface Commit {
   readonly seq: number
 }
 
-/** The Redis clients of a run share this: their keys, and the truth that their replies are compared with. */
+/**
+ * State that the Redis clients of a run share: their keys, and the committed data that replies are checked
+ * against.
+ */
 export class RedisContext {
   readonly cluster: SimCluster
   readonly model: RedisModel
   readonly groups: RedisGroups
   readonly committed = new CommittedKeys()
   readonly isProxy: (server: string) => boolean
-  /** In `healed`, clients no longer give up a connection. In `ending`, they do their last checks. */
+  /** In `healed`, clients no longer time out. In `ending`, they do their final checks. */
   phase: 'faults' | 'healed' | 'ending' = 'faults'
   /** Names of the commands that were sent. */
   readonly sent = new Set<string>()
-  /** The first commit of each value that a client wants to know it for; null: there was none so far. */
+  /** The first commit of each value that a client tracks, or null while the value is not committed. */
   readonly commits = new Map<string, Commit | null>()
   readonly changeListeners: ((change: KeyChange) => void)[] = []
   /** Functions that are called when a chain has a new epoch or moves slots. */
@@ -49,7 +52,7 @@ export class RedisContext {
     return this.cluster.servers.map(({ name }) => name)
   }
 
-  /** Ends the run, because a promise of docs/REDIS.md is broken. */
+  /** Fails the run, because a guarantee of docs/REDIS.md was violated. */
   fail(client: string, rule: string, words: string): void {
     this.cluster.fail('rule', `${client}: ${rule} (REDIS): ${words}`)
   }

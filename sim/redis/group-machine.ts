@@ -12,7 +12,10 @@ import { keysIn, type RedisOperation } from './operation.ts'
 
 type Content = ReadonlyMap<Key, Versioned>
 
-/** A key can expire from `earliestUs` on, and is gone for every operation that is called after `latestUs`. */
+/**
+ * A key may expire from `earliestUs` on. Every operation that is called after `latestUs` must find it
+ * expired.
+ */
 interface ExpiryWindow {
   readonly earliestUs: number
   readonly latestUs: number
@@ -25,7 +28,7 @@ export class GroupMachine implements Machine {
   readonly #operations: readonly RedisOperation[]
   readonly #keys: readonly (readonly Key[])[]
   readonly #after: readonly number[]
-  /** The windows of expiry, by the time that the model stores with a key. */
+  /** The expiry windows, by the expiry time that the model stores with a key. */
   readonly #windows = new Map<number, ExpiryWindow>()
   readonly #states: (readonly Content[])[] = []
   readonly #numbers = new Map<string, number>()
@@ -33,7 +36,7 @@ export class GroupMachine implements Machine {
 
   /**
    * @param operations - in the order of the search's plan.
-   * @param clockErrorUs - no wall clock of a server was further from the true time.
+   * @param clockErrorUs - an upper bound on the error of any server's wall clock.
    */
   constructor(model: RedisModel, operations: readonly RedisOperation[], clockErrorUs: number) {
     this.#model = model
@@ -100,7 +103,8 @@ export class GroupMachine implements Machine {
   }
 
   mayNotice(next: number, open: number): boolean {
-    // An operation on several keys may notice several open ones, which come one after the other before it.
+    // A later operation on several keys may observe several open operations. So allow open operations in a
+    // row.
     if (this.#operations[next]?.outcome === 'open') return true
     return this.#keys[open]?.some((key) => this.#keys[next]?.includes(key)) ?? false
   }
@@ -116,7 +120,7 @@ export class GroupMachine implements Machine {
 
 /**
  * Lists what an operation may have done. As in Redis, an `EVALSHA` in a transaction can fail with `NOSCRIPT`
- * while the other commands take effect. Without a reply, nobody knows which of them failed.
+ * while the other commands take effect. Without a reply, it is unknown which of them failed.
  */
 function variantsOf(operation: RedisOperation): RedisOperation[] {
   let variants = [operation]

@@ -1,4 +1,4 @@
-/** A client that sends pipelines of commands, transactions and scripts, and records what it is told. */
+/** A client that sends pipelines of commands, transactions and scripts, and records the replies. */
 import { areaOf } from '../../redis/databases.ts'
 import { RETRY_MS, RedisClient } from './client.ts'
 import type { RedisConnection } from './connection.ts'
@@ -62,7 +62,7 @@ export class KeyClient extends RedisClient {
     if (!connection.isOpen) this.#forget(connection.address)
   }
 
-  /** Every server takes a write, and every key of this client's groups can be read. */
+  /** Checks that every server accepts a write, and that every key of this client's groups can be read. */
   protected async lastRound(): Promise<void> {
     const { servers, isProxy, groups } = this.context
     for (const server of servers)
@@ -129,7 +129,7 @@ export class KeyClient extends RedisClient {
     const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
     const commands = this.#drawCommands(group, this.#targetIn(group, connection, side), count)
     if (!this.rng.chance(0.01)) return this.#perform(connection, group, commands)
-    // The checker never hears of a discarded transaction, so any effect of it is a wrong history.
+    // A discarded transaction is not recorded, so the checker reports any effect of it as a violation.
     for (const words of [['multi'], ...commands.map(({ words }) => words)]) connection.send(words)
     return connection.ask(['discard'])
   }
@@ -143,7 +143,10 @@ export class KeyClient extends RedisClient {
     this.fail('a command without keys has its usual reply', `${words.join(' ')}: ${JSON.stringify(reply)}`)
   }
 
-  /** Reads a watched key, and sends a transaction later. If that runs, the key still has the same value. */
+  /**
+   * Reads a key under WATCH, and later sends a transaction. If the transaction runs, the key must be
+   * unchanged.
+   */
   async #checkAndSet(connection: RedisConnection, side: number): Promise<void> {
     const group = this.#group
     const target = this.#targetIn(group, connection, side)
@@ -201,7 +204,7 @@ export class KeyClient extends RedisClient {
     operation.returnUs = this.context.nowUs
     operation.outcome = isRefusal(reply) || (isTransaction && reply === NULL) ? 'refused' : 'done'
     operation.replies = isTransaction && typeof reply !== 'string' ? reply : [reply]
-    // A script that this server did not know has done nothing, but the rest of its transaction has run.
+    // A script that the server did not know has had no effect, but the rest of its transaction has run.
     const ran = operation.replies.map((each) => !isRefusal(each))
     if (operation.outcome === 'done' && ran.includes(false)) {
       operation.commands = operation.commands.filter((_, i) => ran[i])

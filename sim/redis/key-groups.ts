@@ -14,7 +14,9 @@ export interface RedisGroup {
   readonly operations: RedisOperation[]
 }
 
-/** The keys for which a template is filled in. Where there are several tags, each key draws one. */
+/**
+ * The keys with which a template is filled in. If there are several hash tags, each key gets a random one.
+ */
 export interface Target {
   readonly database: number
   readonly tags: readonly string[]
@@ -26,7 +28,10 @@ const OPERATIONS_MAX = 80
 const OPEN_MAX = 7
 const NAMES = ['a', 'b', 's', 'n']
 const TYPES = Object.keys(BY_TYPE) as (keyof typeof BY_TYPE)[]
-/** Codes of times to live are whole seconds from here on: far above real ones, and below the year 2100. */
+/**
+ * The first code for a time to live (see `TimeToLive`). Codes are whole seconds, far above real times to live
+ * but ending before the year 2100.
+ */
 const FIRST_CODE = 1_000_000
 
 /** The keys that the Redis clients of a run use, and the commands on them. */
@@ -63,7 +68,7 @@ export class RedisGroups {
     return next
   }
 
-  /** Fills a template of templates.ts in. */
+  /** Fills in a template from templates.ts. */
   draw(rng: Rng, template: string, { database, tags }: Target): DrawnCommand {
     const keys: Key[] = []
     const timesToLive: TimeToLive[] = []

@@ -26,7 +26,7 @@ const PROXY = 'proxy-'
 export function redisExtension(site: SimSite, proxies: boolean): ServerExtension {
   site.process.usesPromises = true
   const programs = new ProgramHost(simRedisPorts(site))
-  // Work takes no virtual time. Each look at this clock may cost some, so that requests have to queue.
+  // Work takes no virtual time. So each reading of this clock adds some, which makes requests queue.
   const msPerLook = site.process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
   let looks = 0
   return {

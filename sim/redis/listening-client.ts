@@ -1,27 +1,29 @@
 import { RedisClient } from './client.ts'
 import type { RedisConnection } from './connection.ts'
 
-/** A message that the server owes its client. */
+/** A message that the server must send to its client, but has not sent yet. */
 export interface Debt {
-  /** Number of pings that the server has answered since. */
+  /** Number of pings that the server has answered since the message became due. */
   pings: number
   readonly what: string
 }
 
 const PING_MS = 400
 
-/** A client that stays at one server, and relies on being told of changes while its connection stands. */
+/**
+ * A client that stays connected to one server, and expects to be notified of changes while it is connected.
+ */
 export abstract class ListeningClient extends RedisClient {
-  /** The rule that a debt breaks if it is never paid. */
+  /** The rule that is violated if an expected message never arrives. */
   protected abstract readonly rule: string
   /**
-   * A server that has answered this many pings has had time enough to tell its client, or to notice that it
-   * cannot. Pings count the time in which both run and reach each other, whatever is paused or cut.
+   * After this many answered pings, the server has had enough time to notify its client, or to notice that it
+   * cannot. Pings are used as the clock, because they stop during pauses and cuts.
    */
   protected abstract readonly pingsMax: number
   #connection: RedisConnection | null = null
 
-  /** Does some work on the connection, and returns what the server owes now. */
+  /** Does some work on the connection, and returns the messages that are still expected. */
   protected abstract work(connection: RedisConnection): Promise<readonly Debt[]>
 
   override start(): void {
@@ -37,7 +39,7 @@ export abstract class ListeningClient extends RedisClient {
     while ((await this.#listen()) > 0);
   }
 
-  /** @returns the number of debts. */
+  /** @returns the number of messages that are still expected. */
   async #listen(): Promise<number> {
     await this.sleep(PING_MS)
     if (!this.#connection?.isOpen) this.#connection = this.connectionTo(this.anyAddress('any port'))

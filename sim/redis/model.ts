@@ -17,7 +17,7 @@ import { type Reply, readReply } from './resp.ts'
 export type ModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
 export type ModelKeys = Pick<ProgramState, 'newest' | 'newestFrom'>
 
-/** The model's clock stands still at this time, which is before every run. */
+/** The fixed time of the model's clock. It is earlier than the start of every run. */
 export const MODEL_WALL_MS = asMillis(1_000_000_000_000)
 
 const ANY_KEY = { isOnlyChain: true, use: () => {} }
@@ -29,7 +29,9 @@ export class RedisModel {
     this.#programRunner = programRunnerOf(new ProgramHost(ports))
   }
 
-  /** Runs commands in one piece. @param seq - tells the collections that they create from all others. */
+  /**
+   * Runs commands atomically. @param seq - distinguishes the collections that they create from all others.
+   */
   run(input: ModelInput, keys: ModelKeys, seq = 1): { replies: Reply[]; writes: readonly Mutation[] } {
     const { commands, area, protocol } = input
     const requests = commands.map(({ modelWords }) => Object.assign(Args.of(modelWords), { area }))
@@ -51,7 +53,7 @@ export class RedisModel {
     return { replies: texts.map((text) => readReply(text, 0)?.reply ?? text), writes }
   }
 
-  /** Returns what DUMP makes of a string. */
+  /** Returns the DUMP payload of a string value. */
   dumpOf(value: string): string {
     const commands = [
       ['set', 'k', value],
@@ -74,7 +76,7 @@ export class RedisModel {
 const TIMES = ['ttl', 'pttl', 'expiretime', 'pexpiretime']
 const IN_ANY_ORDER = ['spop', 'srandmember', 'hrandfield', 'zrandmember']
 
-/** Returns a text of the replies that leaves out what depends on a clock or on chance. */
+/** Formats the replies for comparison, without the parts that depend on a clock or on randomness. */
 export function comparable(commands: readonly DrawnCommand[], replies: readonly Reply[]): string {
   const plain = (reply: Reply, i: number): Reply => {
     const name = commands[i]?.words[0] ?? ''

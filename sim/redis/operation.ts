@@ -4,7 +4,7 @@ import type { Reply, Words } from './resp.ts'
 /** A command with its keys and values filled in. */
 export interface DrawnCommand {
   readonly words: Words
-  /** The command as the model runs it: with a script for its hash, and with the codes of `timesToLive`. */
+  /** The command as the model runs it: scripts replace their hashes, and codes replace the `timesToLive`. */
   readonly modelWords: Words
   /** Whether it may change keys. */
   readonly writes: boolean
@@ -14,8 +14,8 @@ export interface DrawnCommand {
 }
 
 /**
- * A time to live that ends during the run. The model's clock stands still, so it stores a code for it, which
- * tells later which operation has set it.
+ * A time to live that expires during the run. The model's clock is fixed, so the model stores a unique code
+ * instead, which identifies the operation that set it.
  */
 export interface TimeToLive {
   readonly ms: number
@@ -33,7 +33,7 @@ export interface RedisOperation {
   readonly connection: object
   readonly callUs: number
   returnUs: number
-  /** `open`: it may have taken effect or not, for ever if no reply says more. */
+  /** `open` means that the outcome is unknown. It stays so unless a reply arrives. */
   outcome: 'open' | 'done' | 'refused'
   /** One reply for each command, once it is done. */
   replies: readonly Reply[]

@@ -14,7 +14,7 @@ const FACTS = {
   systemCpuSeconds: 0,
 }
 
-/** The world of the Redis listener in the present incarnation of a simulated process. */
+/** The ports of the Redis listener in the current incarnation of a simulated process. */
 export function simRedisPorts(site: SimSite): RedisPorts {
   const { process } = site
   const incarnation = new SimIncarnation(site)

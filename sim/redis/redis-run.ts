@@ -40,7 +40,7 @@ export class RedisRun {
   readonly #clients: readonly RedisClient[]
   readonly #scanner: ScanClient
 
-  /** Adds the clients to a cluster whose servers were made `withRedis`. */
+  /** Adds the Redis clients to a cluster whose servers were created with `withRedis`. */
   constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
     const context = new RedisContext(cluster, rng.fork('groups'), isProxy)
     const hasProxy = context.servers.some(isProxy)
@@ -76,13 +76,15 @@ export class RedisRun {
     this.#context.phase = 'healed'
   }
 
-  /** Lets every client do its last checks: each request is answered, and each owed message arrives. */
+  /** Runs the final checks of every client: each request is answered, and each expected message arrives. */
   async finish(): Promise<void> {
     this.#context.phase = 'ending'
     await this.#untilDone()
   }
 
-  /** Flushes all keys, while slots move if a proxy does it. Nobody may use the keys afterwards. */
+  /**
+   * Flushes all keys. If a proxy does it, slots move at the same time. No client may use the keys afterwards.
+   */
   async flushAll(): Promise<void> {
     const { cluster, servers, isProxy } = this.#context
     if (cluster.failure !== null) return

@@ -47,7 +47,7 @@ export const isError = (reply: Reply | null | undefined): reply is `-${string}` 
 /** Whether an error says that nothing has happened, and that a later try may succeed. */
 export const isRefusal = (reply: Reply | null): boolean => isError(reply) && REFUSAL.test(reply)
 
-/** Whether a request may have taken effect or not. Null: the connection ended before the reply. */
+/** Whether a request's outcome is unknown. A null reply means that the connection closed first. */
 export const isUncertain = (reply: Reply | null): boolean =>
   reply === null || (isError(reply) && reply.startsWith('-UNCERTAIN '))
 
@@ -55,6 +55,6 @@ export const isUncertain = (reply: Reply | null): boolean =>
 export const movedTo = (reply: Reply | null): string | null =>
   (isError(reply) ? /^-MOVED \d+ (\S+)$/.exec(reply)?.[1] : null) ?? null
 
-/** Returns the texts in a list, without the characters of their types. */
+/** Returns the strings in a list reply, without their type prefixes. */
 export const textsIn = (reply: Reply | null | undefined): string[] =>
   Array.isArray(reply) ? reply.flatMap((item) => (typeof item === 'string' ? [item.slice(1)] : [])) : []

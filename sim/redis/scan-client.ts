@@ -1,4 +1,4 @@
-/** A client that scans, counts and flushes, and compares what it is shown with the committed keys. */
+/** A client that scans, counts and flushes, and compares the replies with the committed keys. */
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { rangesHave, slotOf } from '../../protocol/slots.ts'
 import { areaOf, inDatabase } from '../../redis/databases.ts'
@@ -18,9 +18,9 @@ const LOST_SLOTS = /^-ERR (invalid cursor|some slots have left)/
 /** The keys that a request covers. */
 interface Scope {
   readonly sinceUs: number
-  /** Returns the name in the store of a key that a reply shows. */
+  /** Converts a key name from a reply to its name in the store. */
   keyOf(name: string): Key
-  /** Whether a key has to be shown if it has stayed. */
+  /** Whether the reply must include this key, if the key existed throughout the request. */
   has(key: Key): boolean
 }
 
@@ -48,7 +48,7 @@ export class ScanClient extends RedisClient {
     await this.#try(work, address, work === 'flushdb' ? BULK : rng.pick([0, BULK]))
   }
 
-  /** Every server scans and counts again. */
+  /** Checks that every server can scan and count again. */
   protected async lastRound(): Promise<void> {
     for (const server of this.context.servers) {
       const work = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
@@ -56,7 +56,7 @@ export class ScanClient extends RedisClient {
     }
   }
 
-  /** Deletes all keys, through one proxy if there is one. Nobody else may write meanwhile. */
+  /** Deletes all keys, through one proxy if there is one. No other client may write meanwhile. */
   async flushAll(afterMs: number): Promise<void> {
     const { servers, isProxy } = this.context
     this.waitsFor = 'FLUSHALL'
@@ -106,7 +106,7 @@ export class ScanClient extends RedisClient {
     const isProxy = this.context.isProxy(connection.server)
     const scope = isProxy ? this.#databaseScope(database) : this.#masterScope(connection.server)
     if (work === 'scan') return this.#scan(connection, scope)
-    // A master that is no proxy would flush the keys of all groups.
+    // On a master that is not a proxy, this would flush the keys of all groups.
     if (work === 'flushdb' && !isProxy) return false
     const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
     if (reply === null) return false
@@ -122,7 +122,7 @@ export class ScanClient extends RedisClient {
     const reply = await connection.ask(words)
     if (reply !== null && !isError(reply)) return reply
     this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
-    // A scan at a master ends when slots leave it.
+    // A scan at a master is aborted when slots move away from that master.
     const hasLostSlots = !this.context.isProxy(connection.server) && LOST_SLOTS.test(reply ?? '')
     if (!isUncertain(reply) && !isRefusal(reply) && !hasLostSlots)
       this.fail('a scan can be repeated after an error', this.waitsFor)

@@ -1,7 +1,7 @@
 /**
- * Waits until every promise that can go on has done so. A scan goes from promise to promise more often than
- * the scheduler waits by itself, and must not go on in a process that has crashed meanwhile. Node.js runs a
- * tick that a promise has asked for only when no promise is left.
+ * Waits until the promise queue is empty. A scan chains more promises than the scheduler waits for by
+ * default, and must not continue in a process that has crashed meanwhile. This works because Node.js runs a
+ * `nextTick` that a promise requested only after all promise callbacks.
  */
 export async function settlePromises(): Promise<void> {
   await null

@@ -5,7 +5,7 @@ import type { Link, LinkEvents } from '../kernel/connection.ts'
 export class SimSocket implements ClientSocket, LinkEvents {
   readonly remoteAddress: string
   readonly remotePort = 1
-  /** Simulated clients always read, so nothing waits here. */
+  /** Always 0: simulated clients always read, so nothing is buffered. */
   readonly writableLength = 0
   destroyed = false
   readonly #link: Link

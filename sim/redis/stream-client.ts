@@ -1,6 +1,6 @@
 /**
- * A client that sends a steady stream of writes and does not wait for their replies, as one that shares its
- * connection among many callers does. The commits of its writes must have the order of its calls.
+ * A client that pipelines a steady stream of writes, like one whose connection is shared by many callers. Its
+ * writes must commit in the order of its calls.
  */
 import { asKey } from '../../protocol/ids.ts'
 import { rangesHave, slotOf } from '../../protocol/slots.ts'

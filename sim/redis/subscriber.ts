@@ -22,13 +22,16 @@ interface OwedEvent extends Debt {
 
 export class Subscriber extends ListeningClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
-  /** A server disconnects its subscribers after 6 s of silence. */
+  /** The server must disconnect its subscribers after 6 s without contact. This many pings take longer. */
   protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
   #subscribed: RedisConnection | null = null
-  /** The slots that the server reported when it did so. It must go on with them, or close the connection. */
+  /**
+   * The slots whose events the server reported at the time of the subscription. It must keep reporting them,
+   * or close the connection.
+   */
   #slots: readonly SlotRange[] = []
-  /** The events that were committed and not heard yet, by channel, the oldest first. */
+  /** The events that are committed but not received yet, by channel, oldest first. */
   #owed = new Map<string, OwedEvent[]>()
   #heard = new Set<string>()
 
@@ -62,7 +65,7 @@ export class Subscriber extends ListeningClient {
     return [...this.#owed.values()].flat()
   }
 
-  /** Returns the slots whose events a server reports now. One that is no proxy goes by its own map. */
+  /** Returns the slots whose events a server reports now. A server that is not a proxy uses its own map. */
   #reportedBy(name: string): readonly SlotRange[] {
     if (this.context.isProxy(name)) return [[0, SLOT_COUNT - 1]]
     const chains = this.context.cluster.server(name).server?.view.map.chains ?? []
@@ -72,7 +75,10 @@ export class Subscriber extends ListeningClient {
     return joinRanges(reported.flatMap(({ slots }) => slots))
   }
 
-  /** Expects the events of strings and of deletions. Those of collections depend on their parts. */
+  /**
+   * Expects an event for each change of a string and each deletion. Collections are skipped, because their
+   * events depend on their parts.
+   */
   #onChange({ key, value, expiresAtWallMs, chain, atUs }: KeyChange): void {
     const connection = this.#subscribed
     if (!connection?.isOpen || (value !== null && isRoot(value)) || !rangesHave(this.#slots, slotOf(key)))

@@ -42,7 +42,7 @@ export const BY_TYPE = {
     zinterstore $b 2 $a $b; zunionstore $a 2 $a $b; zdiffstore $b 2 $a $b`),
 }
 
-/** Commands that every group gets often: they show a wrong order soonest. */
+/** Commands that every group runs often, because they expose ordering bugs fastest. */
 export const COMMON = lines(`
   get $s; get $s; get $n; set $s $v; set $s $v; set $s $v; set $s $v PX_$ms|KEEPTTL; incr $n; decr $n
   incrby $n $i; decrby $n $c`)
@@ -62,14 +62,14 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
   limit: "local n = redis.call('incr', KEYS[1]) redis.call('pexpire', KEYS[1], ARGV[1], 'NX') return n",
   announce: "redis.call('set', KEYS[1], ARGV[1]) return redis.call('publish', 'news', ARGV[1])",
   fail: "redis.call('set', KEYS[1], ARGV[1]) return redis.pcall('hget', KEYS[1], 'field')",
-  // These three use a key that is not among their KEYS.
+  // These three scripts use a key that they do not declare in KEYS.
   copy: "return redis.call('set', ARGV[1], redis.call('incr', KEYS[1]))",
   undeclared: "return {redis.call('get', KEYS[1]), redis.call('getset', ARGV[1], ARGV[2])}",
   follow: "return {redis.call('get', KEYS[1]), redis.call('get', ARGV[1])}",
   peek: "return {redis.call('get', KEYS[1]), redis.call('type', KEYS[2])}",
 }
 
-/** Commands without keys. Their replies are not compared with anything, but must be no errors. */
+/** Commands without keys. The only check is that their replies are not errors. */
 export const KEYLESS = lines(`
   ping; echo $v; wait 0 0; time; lastsave; role; lolwut; info server|keyspace|replication|; unwatch
   auth default any; client id|info|list|trackinginfo; config get maxmemory; latency latest; slowlog len
@@ -77,7 +77,7 @@ export const KEYLESS = lines(`
   script load @swap|@limit|@peek; script exists #swap; script flush; eval return(1) 0; randomkey
   publish news $v; publish news $v; spublish shard-news $v; pubsub channels|numpat|numsub_news`)
 
-/** Commands without keys that only a member of a Redis Cluster answers, and no proxy. */
+/** Commands without keys that only a Redis Cluster node answers, and a proxy does not. */
 export const OF_CLUSTER = lines(
   'asking; readonly; readwrite; cluster slots|shards|nodes|info|myid|countkeysinslot_1',
 )

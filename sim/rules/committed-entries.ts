@@ -3,11 +3,11 @@ import type { Position } from '../../protocol/ids.ts'
 import { must } from './violation.ts'
 
 /**
- * AckAfterDurable: the first server that calls an entry committed speaks for all members of its
- * configuration. Each of them would still hold the entry after a power cut of all servers.
+ * AckAfterDurable: when a server first commits an entry, every member of its configuration would still hold
+ * the entry after a power cut of all servers.
  *
- * @param survivesAt - whether this member would keep the entry. It is also true for an incarnation that is
- * over: the members of a newer configuration answer for it.
+ * @param survivesAt - whether this member would keep the entry. It is also true for an incarnation that has
+ * ended, because the members of a newer configuration are then responsible for the entry.
  */
 export function checkSurvives(
   entry: Position,

@@ -3,8 +3,8 @@ import { type ChainConfig, type Member, rotated, servingMembers } from '../../pr
 import { must } from './violation.ts'
 
 /**
- * Checks two configurations of a chain that follow each other in the coordinators' log (ARCHITECTURE §4).
- * `overridden`: an operator has ordered a reset, which may skip epochs and seed the chain anew.
+ * Checks two consecutive configurations of a chain in the coordinators' log (ARCHITECTURE §4). `overridden`
+ * means that an operator has ordered a reset, which may skip epochs and reseed the chain.
  */
 export function checkSuccession(before: ChainConfig | null, after: ChainConfig, overridden = false): void {
   const who = after.chain
@@ -29,7 +29,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   must('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
   for (const member of servingMembers(after)) {
     const was = sameIncarnation(before, member)
-    // A member is marked as serving only after it was a member for an epoch, in which it was handed off to.
+    // A server is marked as serving only after it has been a member for one epoch, in which it got its
+    // handoff.
     must('HandoffBeforeServing', was !== null || (!servesOn && isReturn(before, after)), who, words)
   }
   const stayed = before.members.filter((member) => sameIncarnation(after, member) !== null)
@@ -42,8 +43,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
 }
 
 /**
- * The only case in which a new incarnation serves without a handoff: a server that served before is back, and
- * alone.
+ * Detects the only case in which a new incarnation serves without a handoff: a server that served before has
+ * restarted, and is the only member.
  */
 function isReturn(before: ChainConfig, after: ChainConfig): boolean {
   const served = new Set(servingMembers(before).map(({ server }) => server))

@@ -5,7 +5,7 @@ import { must } from './violation.ts'
 
 type Find = (server: string) => Replica | null
 
-/** Checks what neighbours must agree on, after either of them has moved (Chain Replication §3). */
+/** Checks the invariants between neighbouring replicas, after either has changed (Chain Replication §3). */
 export function checkLinks(replica: Replica, find: Find): void {
   const { config, self } = replica
   if (config === null || !replica.alive) return
@@ -37,8 +37,8 @@ function checkPair(above: Replica, below: Replica): void {
 }
 
 /**
- * InprocessRequests: the numbers that the predecessor counts as sent and as received enclose what the
- * successor holds.
+ * InprocessRequests: the successor's last seq lies between the seqs that the predecessor counts as received
+ * and as sent.
  */
 function checkInprocess(above: Replica, below: Replica): void {
   const down = above.downstream

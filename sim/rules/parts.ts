@@ -7,7 +7,9 @@ const RULE = {
   section: '3.2',
 }
 
-/** Checks that no part is left that can no longer be reached and will never be deleted. */
+/**
+ * Checks that no part of a collection has leaked: none is both unreachable and not scheduled for deletion.
+ */
 export function checkParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return
   const all = { after: null, limit: Number.MAX_SAFE_INTEGER }

@@ -14,7 +14,7 @@ export interface CommittedEntry {
   readonly inTerm: number
 }
 
-/** ElectionSafety: `who` leads this term, and `earlier` was seen to lead it before, if anybody was. */
+/** ElectionSafety: `who` leads this term, so an `earlier` leader of the same term must be the same member. */
 export function checkOnlyLeader(who: string, term: number, earlier: string | undefined): void {
   must('ElectionSafety', (earlier ?? who) === who, who, () => `${earlier} leads term ${term}, too`)
 }
@@ -36,8 +36,8 @@ export function checkMatching(who: string, { entry, previousTerm }: HeldEntry, o
 }
 
 /**
- * LeaderCompleteness: the leader of a term holds all that was committed in earlier terms. It may get its last
- * vote after the leader of a later term has committed, and need not know those entries.
+ * LeaderCompleteness: the leader of a term holds all entries that were committed in earlier terms. It may win
+ * its election after a leader of a later term has committed entries, and need not hold those.
  */
 export function checkComplete(
   who: string,

@@ -1,11 +1,8 @@
 import { INVARIANTS, type InvariantName, InvariantViolation } from '../../protocol/invariants.ts'
 
-/**
- * A promise that was broken, as an observer of all processes saw it. It ends the run. Only the runner catches
- * it.
- */
+/** An invariant violation that an observer has detected. It ends the run. Only the runner catches it. */
 export class Violation extends InvariantViolation {
-  /** @param who - the process that broke it, with the chain where that matters. */
+  /** @param who - the process that violated the invariant, and the chain if that matters. */
   constructor(invariant: InvariantName, who: string, words: string) {
     super(invariant, `${INVARIANTS[invariant]}: ${who}: ${words}`)
     this.name = 'Violation'
@@ -13,8 +10,8 @@ export class Violation extends InvariantViolation {
 }
 
 /**
- * A rule was broken that a section of docs/ARCHITECTURE.md states, and that is not an invariant with a name
- * of its own. An observer saw it, and it ends the run.
+ * A violation of a rule in docs/ARCHITECTURE.md that is not a named invariant. An observer has detected it,
+ * and it ends the run.
  */
 export class RuleViolation extends Error {
   constructor({ rule, section }: { readonly rule: string; readonly section: string }, words: string) {
@@ -23,10 +20,7 @@ export class RuleViolation extends Error {
   }
 }
 
-/**
- * Throws a `Violation` unless `holds`. `words` is a function, because a check that holds must not cost string
- * building.
- */
+/** Throws a `Violation` unless `holds`. `words` is a function, so that a passing check builds no string. */
 export function must(
   invariant: InvariantName,
   holds: boolean,

@@ -1,7 +1,7 @@
 /**
- * One replica with its log and its store, without a data server around it. Its user decides when an event
- * arrives, when an iteration ends and when the disk is done. The explorer, the step tests and the papers'
- * figures each say in a subclass where messages and answers go.
+ * One replica with its log and its store, without a data server around it. The caller decides when an event
+ * arrives, when an iteration ends and when a sync completes. The explorer, the step tests and the papers'
+ * figures each use a subclass that routes the messages and replies.
  */
 import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions.ts'
@@ -18,7 +18,7 @@ import { ChainLog } from './chain-log.ts'
 
 export const FOREVER = asMillis(1e15)
 
-/** A protocol at one server: its copy, and what one event does to it. */
+/** A replication protocol at one server: its replica state, and its step function. */
 export interface Core {
   readonly replica: Replica
   step(event: ReplicaEvent, out: Outbox): void
@@ -46,7 +46,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     this.#options = options
   }
 
-  /** The time that the replica is told at the beginning of an iteration. */
+  /** The time that the replica receives at the beginning of an iteration. */
   protected abstract get clock(): { readonly nowMs: number; readonly wallMs: number }
   abstract send(to: ServerId, message: ChainMessage): void
   abstract reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
@@ -70,7 +70,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     return this.#core !== null
   }
 
-  /** Begins an incarnation with what log and store hold, under a lease that does not end. */
+  /** Starts an incarnation from the contents of the log and the store, with a lease that never expires. */
   start(incarnation = this.incarnation + 1): void {
     const { core: makeCore = chainCore, ...options } = this.#options
     this.incarnation = asIncarnation(incarnation)
@@ -80,7 +80,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     this.iterate([{ type: 'lease', untilMs: FOREVER }])
   }
 
-  /** Ends the process. The caller decides what log and store forget. */
+  /** Crashes the process. The caller decides what the log and the store lose. */
   crash(): void {
     this.#core = null
     this.flushes = 0

@@ -2,11 +2,11 @@ import type { LogRecord, ReplicaEvent } from '../../chain/events.ts'
 import type { Epoch, Position, Seq } from '../../protocol/ids.ts'
 import { ForgetfulLog } from '../kernel/forgetful-log.ts'
 
-/** Adds up the records of one chain: the entries that a replica would hold after it has read them. */
+/** Replays the log records of one chain, to find the entries that a replica would recover from them. */
 export class HeldEntries {
   /** Epoch of each entry, by seq. */
   readonly epochs = new Map<Seq, Epoch>()
-  /** Newest position; 0: none. */
+  /** The newest seq, or 0 if there is none. */
   last = 0
   /** The store holds a state that includes every entry up to this seq; 0: none. */
   base = 0
@@ -24,22 +24,20 @@ export class HeldEntries {
     }
   }
 
-  /** `entry`: this very entry is among them. `state`: the store holds a state that includes its seq. */
+  /** Returns `entry` if this exact entry is held, or `state` if the store's state includes its seq. */
   holds({ epoch, seq }: Position): 'entry' | 'state' | null {
     if (this.epochs.get(seq) === epoch) return 'entry'
     return this.base >= seq ? 'state' : null
   }
 }
 
-/**
- * The write-ahead log of one replica, synced by hand: for worlds that decide themselves when a disk is done.
- */
+/** The write-ahead log of one replica, for test worlds that decide themselves when a sync completes. */
 export class ChainLog extends ForgetfulLog<LogRecord> {
   /** Position of the last record that was there when this incarnation began. */
   #incarnationStart = 0
   /** Positions of the `truncate` and `reset` records of this incarnation. */
   #rewrites: number[] = []
-  /** The records that were dropped from the front led to this seq; the store holds that state. */
+  /** The last seq of the records that were dropped from the front. The store holds the state at that seq. */
   droppedUpTo = 0
 
   get incarnationStart(): number {
@@ -51,7 +49,7 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
     return super.append(record)
   }
 
-  /** The entries that a power cut now would leave. */
+  /** The entries that would survive a power cut now. */
   get surviving(): HeldEntries {
     const held = new HeldEntries()
     held.base = this.droppedUpTo
@@ -64,7 +62,7 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
     return this.records.slice(this.durablePosition - this.firstPosition + 1).some(positionOf)
   }
 
-  /** Syncs up to the next record that names a position, and the hints right behind it. */
+  /** Syncs up to the next record that has a position, and the hint records that directly follow it. */
   syncNext(): void {
     const next = (): LogRecord | undefined => this.records[this.durablePosition - this.firstPosition + 1]
     const syncHints = () => {
@@ -77,8 +75,8 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
   }
 
   /**
-   * The core's `durable` event once the records up to this position are synced; null: this incarnation wrote
-   * none that names a position.
+   * The core's `durable` event for a sync up to `upTo`. Null if this incarnation has written no record with a
+   * position.
    */
   durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
     for (let at = upTo; at > this.#incarnationStart && at >= this.firstPosition; at--) {
@@ -91,7 +89,7 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
     return null
   }
 
-  /** Forgets unsynced records, as every log here does, and begins a new incarnation. */
+  /** Drops unsynced records as `ForgetfulLog` does, and starts a new incarnation. */
   override forget(kept: number): void {
     super.forget(kept)
     this.#incarnationStart = this.lastPosition

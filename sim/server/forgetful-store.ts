@@ -14,16 +14,16 @@ export interface StoreBatch {
 }
 
 /**
- * A clean store with the crash semantics of LMDB as `LmdbStore` uses it: a write is visible at once, and
- * reaches the disk later, as part of a batch. Batches reach the disk in order. A crash keeps those that did,
- * and any number of those that follow them.
+ * A clean store with the crash semantics of `LmdbStore`. A write is visible at once, and reaches the disk
+ * later as part of a batch. Batches reach the disk in order. A crash keeps the flushed batches, and any
+ * prefix of the rest.
  */
 export class ForgetfulStore extends MemoryStore {
   #flushed = new MemoryStore()
   #open: StoreWrite[] = []
   #sealed: StoreBatch[] = []
   #sealCount = 0
-  /** Is told each entry that is applied, perhaps not for the first time. */
+  /** Called for each entry that is applied. The same entry may be applied more than once. */
   onApply: (entry: Entry) => void = () => {}
 
   /** The state that survives any crash. */
@@ -31,34 +31,34 @@ export class ForgetfulStore extends MemoryStore {
     return this.#flushed
   }
 
-  /** Ended batches that are not on the disk yet, oldest first. */
+  /** Sealed (complete) batches that are not on the disk yet, oldest first. */
   get sealed(): readonly StoreBatch[] {
     return this.#sealed
   }
 
-  /** Some writes are not on the disk yet. */
+  /** Whether some writes are not on the disk yet. */
   get hasUnflushed(): boolean {
     return this.#open.length + this.#sealed.length > 0
   }
 
-  /** Number of the newest batch that has ended. */
+  /** Number of the newest sealed batch. */
   get sealCount(): number {
     return this.#sealCount
   }
 
-  /** Ends the batch of all writes since the last one; where there are none, nothing happens. */
+  /** Seals the writes since the last batch into a new batch. Does nothing if there are none. */
   seal(): void {
     if (this.#open.length === 0) return
     this.#sealed.push({ number: ++this.#sealCount, writes: this.#open, meta: this.meta })
     this.#open = []
   }
 
-  /** The oldest batches reach the disk. Default: all that have ended. */
+  /** Writes the oldest `count` sealed batches to the disk. Default: all. */
   flushSealed(count = this.#sealed.length): void {
     for (const { writes } of this.#sealed.splice(0, count)) for (const write of writes) write(this.#flushed)
   }
 
-  /** Forgets what is not on the disk, except for the first `kept` of the batches that had ended. */
+  /** Drops the writes that are not on the disk, except for the first `kept` sealed batches. */
   forget(kept: number): void {
     this.flushSealed(kept)
     this.#open = []
@@ -77,7 +77,7 @@ export class ForgetfulStore extends MemoryStore {
     this.forget(0)
   }
 
-  /** Is told how to repeat each write on the disk. */
+  /** Records a write, so that it can be replayed on the disk's copy. */
   protected wrote(write: StoreWrite): void {
     this.#open.push(write)
   }

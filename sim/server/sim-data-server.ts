@@ -57,7 +57,7 @@ interface SimDataServerOptions {
   readonly coordinators: readonly string[]
   /** The cluster whose data it holds. Default: `CLUSTER_ID`. */
   readonly clusterId?: string
-  /** Null: as the options of the cluster say. */
+  /** The session timeout, or null to use the cluster's setting. */
   readonly sessionTimeoutMs: number | null
   /**
    * Default: `sync`. With other values a crash may lose committed entries, unless the disk keeps its cache.
@@ -66,7 +66,10 @@ interface SimDataServerOptions {
   readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests'> & {
     readonly replication?: Replication
   }
-  /** Replaces the hosts of the protocol, for example by broken ones. It is called at each start. */
+  /**
+   * Replaces the implementation of the replication protocol, for example by a broken one. Called at each
+   * start.
+   */
   readonly makeHost?: (process: SimProcess) => MakeHost
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
@@ -75,22 +78,25 @@ interface SimDataServerOptions {
   /** True: clients have the cluster's secret. Default: false, each client is a user of its own. */
   readonly trustsClients?: boolean
   readonly hooks?: ServerHooks
-  /** Makes further parts of the server, anew for each incarnation. */
+  /** Creates the server's extension, once for each incarnation. */
   readonly extend?: ((site: SimSite) => ServerExtension) | undefined
 }
 
 /**
- * An observer of data servers. Each hook is called from inside an iteration of the server: it may look, and
- * changes nothing.
+ * Hooks for an observer of data servers. Each is called inside an iteration of the server, and must not
+ * change its state.
  */
 interface ServerHooks {
   /** A record was written to the log. It is not synced yet. */
   onAppended?(server: SimDataServer, chain: ChainId, record: LogRecord): void
   /** An entry was applied to the clean store, perhaps not for the first time. */
   onCommitted?(server: SimDataServer, chain: ChainId, entry: Entry): void
-  /** A tail says under its lease what is committed in this epoch. */
+  /** A tail has answered a version query with its commit point in this epoch. */
   onVersionAnswered?(server: SimDataServer, replica: Replica, epoch: number): void
-  /** `onVersionAnswered` has thrown, and now this answer leaves the server. Absent: that ends the process. */
+  /**
+   * Called when a version reply is sent for which `onVersionAnswered` has thrown. If absent, the process
+   * crashes.
+   */
   onWrongVersion?(server: SimDataServer, wrong: unknown): void
   /**
    * Called before each message of another server. The function that it returns is called after the message
@@ -127,8 +133,8 @@ export class SimDataServer {
   #extension: ServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
-   * Objections of the observer to answers about the newest committed version, by `askedOf`. A process that
-   * was paused answers several version queries in one iteration, and perhaps in two epochs.
+   * The violations that the observer has found in version replies, keyed by `askedOf`. There can be several:
+   * a process that was paused answers several version queries in one iteration, perhaps in two epochs.
    */
   readonly #wrongVersions = new Map<string, unknown>()
 
@@ -145,9 +151,11 @@ export class SimDataServer {
     this.#guesses = options.process.rng.fork('guesses')
   }
 
-  // Operators and faults. The process has crashes, pauses and slowness; the disk can be full.
+  // Operator actions and faults. Crashes, pauses and slowness are in `process`; a full disk is in the disk.
 
-  /** Begins an incarnation with what the disk holds. Where the log is rotten, the process ends at once. */
+  /**
+   * Starts an incarnation from the contents of the disk. If the log is corrupt, the process exits at once.
+   */
   boot(): void {
     this.process.start(() => {
       this.process.onCrash(() => this.#ended())
@@ -166,8 +174,8 @@ export class SimDataServer {
   }
 
   /**
-   * Ends this incarnation in good order: the server stops serving and leaves the cluster, and its process
-   * ends a little later.
+   * Shuts down gracefully: the server stops serving and leaves the cluster, and its process exits a little
+   * later.
    */
   stop(): void {
     const server = this.#server
@@ -177,7 +185,7 @@ export class SimDataServer {
     this.process.timers.after(STOP_MS, () => this.process.crash('stop'))
   }
 
-  /** Empties the disk of a process that is down. The server comes back as one that never held anything. */
+  /** Wipes the disk of a process that is down. The server restarts as a new, empty one. */
   wipe(): void {
     if (this.process.alive) throw new Error(`${this.id} runs: only the disk of one that is down is emptied`)
     this.process.note('wipe')
@@ -190,7 +198,7 @@ export class SimDataServer {
     this.#directories++
   }
 
-  /** Flips a bit in the log. The next start finds it. */
+  /** Flips a bit in the log. The next start detects the corruption. */
   rot(): void {
     this.process.note('rot')
     this.#log.rot()
@@ -220,8 +228,8 @@ export class SimDataServer {
   }
 
   /**
-   * The host that keeps this server's copy like the others; null while the process is down, or where the
-   * server has no part in the chain.
+   * The object that runs this server's replica of a chain. Null if the process is down or is not in the
+   * chain.
    */
   hosted(chain: ChainId): ReplicaHost | null {
     return this.#server?.hosted(chain) ?? null
@@ -236,7 +244,7 @@ export class SimDataServer {
     return this.process.nowMs()
   }
 
-  /** Whether a power cut now would leave this very entry, or a state of the store that includes it. */
+  /** Whether this exact entry, or a state of the store that includes it, would survive a power cut now. */
   durablyHolds(chain: ChainId, position: Position): 'entry' | 'state' | null {
     const held = this.#index.holds(chain, position)
     if (held !== null) return held
@@ -387,7 +395,7 @@ export class SimDataServer {
       })
   }
 
-  /** Handles each message by itself, so that observers see what each of them causes. */
+  /** Handles each message of a batch separately, so that observers see the effect of each. */
   #onItem(server: DataServer, from: string, item: ChainItem, cluster?: string): void {
     const replica = chainReplicaOf(server.hosted(item.chain))
     const handled =
@@ -401,8 +409,8 @@ export class SimDataServer {
   }
 
   /**
-   * Checks an answer about the newest committed version now, when it is decided. The answer leaves at the end
-   * of the iteration, which may be long after the lease of a slow process.
+   * Checks a version reply at the moment when the tail decides it. The reply is sent at the end of the
+   * iteration, and in a slow process the lease may have expired long before that.
    */
   #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
     if (this.#hooks.onVersionAnswered === undefined) return
@@ -416,8 +424,7 @@ export class SimDataServer {
   }
 
   /**
-   * Hands a request to the server. Now and then another user first tries to write under the session of this
-   * client.
+   * Passes a request to the server. Occasionally an intruder first tries to write with this client's session.
    */
   #onRequest(server: DataServer, client: string, message: ClientMessage, cluster?: string): void {
     const guessed = borrowed(this.#guesses, message)
@@ -464,10 +471,10 @@ export class SimDataServer {
 type VersionQuery = Extract<ChainMessage, { readonly type: 'version-query' }>
 type VersionReply = Extract<ChainMessage, { readonly type: 'version-reply' }>
 
-/** Names a query for the newest committed version, which its answer repeats. */
+/** A key that identifies a version query and its reply. */
 const askedOf = (chain: ChainId, asker: string, { epoch, query }: VersionQuery | VersionReply) =>
   `${chain} ${asker} ${epoch} ${query}`
 
-/** Time in which the session can be closed where a coordinator listens. */
+/** Time that a stopping server gets to close its session, if a coordinator is reachable. */
 const STOP_MS = 200
 const NOTHING = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const

@@ -6,12 +6,12 @@ import type { DurableStore } from '../../server/storage/durable-store.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 import { ForgetfulStore, type StoreBatch, type StoreWrite } from './forgetful-store.ts'
 
-/** A batch ends after this time, unless a flush ends it before. */
+/** A batch is sealed after this time, unless a flush seals it earlier. */
 const BATCH_DELAY_MS = 5_000
 
 /**
- * A clean store on a simulated disk: batches are written in virtual time, one after the other. It survives
- * restarts of its process.
+ * A clean store on a simulated disk. Batches are written in virtual time, one after the other. The store
+ * survives restarts of its process.
  */
 export class SimStore extends ForgetfulStore implements DurableStore {
   readonly #disk: SimDisk
@@ -28,7 +28,7 @@ export class SimStore extends ForgetfulStore implements DurableStore {
     this.#batchDelayMs = batchDelayMs
   }
 
-  /** Begins an incarnation of its process. */
+  /** Opens the store for a new incarnation of its process. */
   begin(events: StoreEvents & { onApply(entry: Entry): void }): this {
     this.#events = events
     this.onApply = events.onApply

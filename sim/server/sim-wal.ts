@@ -12,7 +12,7 @@ import {
 import type { SimDisk, SimLog } from '../kernel/disk.ts'
 import { HeldEntries } from './chain-log.ts'
 
-/** The real log syncs at this interval by policy `interval`. */
+/** The real log's sync interval when the durability is `interval`. */
 const INTERVAL_MS = 100
 
 /**
@@ -28,8 +28,8 @@ export class SimWal implements ServerWal, RecordWriter {
   readonly #onAppend: (chain: ChainId, record: LogRecord) => void
   readonly records: readonly StoredRecord[]
   /**
-   * Position of the newest record that must be written, and of the newest that is. Only hints are between
-   * them.
+   * Position of the newest record that must be written, and of the newest record that has been written. Only
+   * hint records lie between them.
    */
   #wanted: number
   #written: number
@@ -136,8 +136,8 @@ function throughBytes(chain: ChainId, record: LogRecord, walPosition: number): S
 }
 
 /**
- * What a power cut now would leave of each chain. It reads on from where the last call ended, so that a
- * call for each entry costs little.
+ * An index of the entries of each chain that would survive a power cut now. It is updated incrementally, so
+ * it is cheap to query for each entry.
  */
 export class DurableIndex {
   readonly #log: SimLog<StoredRecord>
@@ -148,13 +148,15 @@ export class DurableIndex {
     this.#log = log
   }
 
-  /** After a crash or a wipe, positions are used again. */
+  /** Clears the index, because log positions are reused after a crash or a wipe. */
   reset(): void {
     this.#chains.clear()
     this.#read = 0
   }
 
-  /** `entry`: the log has this very entry. `state`: the store holds a snapshot at or above it. */
+  /**
+   * Returns `entry` if the log has this exact entry, or `state` if the store holds a snapshot at or above it.
+   */
   holds(chain: ChainId, position: Position): 'entry' | 'state' | null {
     for (const next of this.#log.durableFrom(this.#read + 1)) {
       this.#read = next.walPosition

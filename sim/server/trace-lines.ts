@@ -5,7 +5,7 @@ import { isChainMessage } from '../../protocol/peer-messages.ts'
 import type { DataServer } from '../../server/data-server.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
-/** Gives each new or renewed lease of this incarnation a line in the trace. */
+/** Adds a line to the trace for each new or renewed lease of this incarnation. */
 export function traceLeases(server: DataServer, process: SimProcess): void {
   const { trace, scheduler } = process.kernel
   const renew = server.renewLease.bind(server)

@@ -1,6 +1,6 @@
 /**
- * Users of a simulated data server. Each client is a user of its own, and one further user tries to profit by
- * the sessions of the others.
+ * The users of a simulated data server. Each client is a separate user, and an intruder tries to use their
+ * sessions.
  */
 import type { Principal } from '../../protocol/access.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
@@ -10,20 +10,19 @@ import type { Rng } from '../kernel/rng.ts'
 const EVERYTHING = [{ role: 'write', prefix: asKey('') }] as const
 
 /**
- * A user who may write everything that others may write, so that only the session can be a reason to refuse a
- * request.
+ * The intruder has the same write permissions as all other users, so only the session check can refuse it.
  */
 export const INTRUDER = 'mallory'
 
 export const userNamed = (name: string): Principal => ({ name, member: false, grants: EVERYTHING })
 
 /**
- * Share of the writes before which the intruder sends one of its own. It has guessed the session and the
- * number of the request.
+ * Share of the writes that the intruder precedes with its own write, with the same session and request
+ * number.
  */
 const GUESSED = 0.02
 
-/** @returns the intruder's request; null: it did not guess. */
+/** @returns the intruder's request, or null if it does not attack this message. */
 export function borrowed(rng: Rng, message: ClientMessage): ClientMessage | null {
   if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
   if (!rng.chance(GUESSED)) return null

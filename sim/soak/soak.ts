@@ -11,11 +11,11 @@ interface SoakOptions {
   /** Options of every run. */
   readonly options: SeedTask['options']
   readonly fromSeed: number
-  /** Number of seeds; `Infinity` where the time decides. */
+  /** Number of seeds, or `Infinity` to run until the time is up. */
   readonly seeds: number
   readonly untilMs: number
   readonly workers: number
-  /** False: the first failure ends the soak. */
+  /** Whether to continue after the first failure. */
   readonly goOn: boolean
   readonly onReport: (report: SeedReport) => void
 }

@@ -2,7 +2,7 @@ import type { SeedReport } from './task.ts'
 
 const SECONDS_PER_HOUR = 3600
 
-/** The sum of many runs. */
+/** Totals over many runs. */
 export class Tally {
   seeds = 0
   failures: SeedReport[] = []
@@ -13,7 +13,7 @@ export class Tally {
   unknown = 0
   faults = 0
   undecided = 0
-  /** Time that threads spent on runs, without their start. */
+  /** Time that the threads spent on runs, not counting their startup. */
   workMs = 0
 
   add(report: SeedReport): void {

@@ -2,7 +2,7 @@ import type { FaultPlan } from '../faults/plan.ts'
 import type { SimulationFailure, SimulationResult } from '../result.ts'
 import type { SimulationOptions } from '../simulate.ts'
 
-/** The order to a worker. */
+/** The task that a worker receives. */
 export interface SeedTask {
   readonly seed: number
   readonly options: Omit<SimulationOptions, 'seed' | 'trace'>
