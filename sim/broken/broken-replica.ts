@@ -1,4 +1,4 @@
-/** A replica that leaves one rule out: the real core, with a hand between it and what it hears. */
+/** A replica with one rule disabled: the real core, in a wrapper that changes its events or its state. */
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { answerClean, refuseRead } from '../../chain/read-path.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
@@ -34,7 +34,9 @@ function asIfLeased(replica: Replica, event: ReplicaEvent, step: Step): void {
   replica.leaseUntil = leaseUntil
 }
 
-/** The replica believes that everybody above it has on disk what it has itself. */
+/**
+ * Runs one step in which the replica assumes that its predecessors have synced all that it has synced itself.
+ */
 export function withNothingAbove(replica: Replica, event: ReplicaEvent, step: Step): void {
   replica.upstreamDurable = replica.log.last
   step(event)
@@ -56,7 +58,7 @@ export function withAllDurable(replica: Replica, event: ReplicaEvent, step: Step
   if (replica.walDurable === last) replica.walDurable = asSeq(Math.min(walDurable, replica.log.last))
 }
 
-/** Messages of older epochs are taken as if they were of the present one. */
+/** Runs one step in which a message of an older epoch is treated as one of the current epoch. */
 export function withoutFence({ config }: Replica, event: ReplicaEvent, step: Step): void {
   const isOld = event.type === 'message' && config !== null && event.message.epoch < config.epoch
   if (!isOld || event.message.type === 'config' || event.message.type === 'config-request') step(event)
@@ -71,7 +73,10 @@ export function servingAtOnce(replica: Replica, event: ReplicaEvent, step: Step)
   if (selfMember(replica) !== null && replica.incoming === null) replica.serving = true
 }
 
-/** The head takes writes as if no slots were moving, until the entry that gives them up has committed. */
+/**
+ * Runs one step in which the head accepts writes as if no slots were moving, until the entry that gives the
+ * slots up has committed.
+ */
 export function writingAfterGivingUp(replica: Replica, event: ReplicaEvent, step: Step): void {
   const { config, log } = replica
   if (event.type !== 'write' || config === null || !log.isDirty(GIVEN_KEY)) return step(event)

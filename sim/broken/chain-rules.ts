@@ -1,4 +1,4 @@
-/** The rules of a chain, of its members and of its manager, each with the ways to leave it out. */
+/** The rules of a chain, its members and its manager, and how to disable each. */
 
 import type { ClientWrite, WaitingRead } from '../../chain/events.ts'
 import type { HeadContext } from '../../chain/programs/head-context.ts'
@@ -86,7 +86,7 @@ export const CHAIN_RULES = {
     rule: 'a replica links again when there is a gap in what arrives',
     mutant: { change: 'remove', noticed: { seed: 2 } },
   },
-  // Members that come and go (ARCHITECTURE §4).
+  // Members that join and leave (ARCHITECTURE §4).
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
     replica: { sends: handingOffToCommit },
@@ -171,7 +171,7 @@ export const CHAIN_RULES = {
     rule: 'only its owner can use a client session',
     mutant: { change: ownedByTheSender, noticed: { seed: 2 } },
   },
-  // Lives of a server (ARCHITECTURE §4).
+  // Incarnations of a server (ARCHITECTURE §4).
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
     mutant: { change: 'remove', noticed: { seed: 9 } },
@@ -196,7 +196,7 @@ const withAllServing = (config: ChainConfig, members: readonly Member[] = config
 
 const nextEpoch = (config: ChainConfig): ChainConfig => ({ ...config, epoch: asEpoch(config.epoch + 1) })
 
-/** Drops all dead members, the last serving one too, and lets those that are left serve. */
+/** Drops all dead members, even the last serving one, and marks the remaining members as serving. */
 function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolean): ChainConfig | null {
   const alive = config.members.filter(({ server }) => isAlive(server))
   if (alive.length === 0 || alive.some(({ serving }) => serving)) return null
@@ -208,7 +208,9 @@ function rotatingAtOnce(real: typeof moveHead, chain: ChainCase): Change | null 
   return change && { ...change, step: 'rotate', members: rotated(chain.config.members) }
 }
 
-/** Returns a time that is taken when somebody computes with it, which is after the reply. */
+/**
+ * Returns a lazy timestamp. It reads the clock only when it is used in arithmetic, which is after the reply.
+ */
 function readingTheClockLate(now: () => number): object {
   return { valueOf: now }
 }

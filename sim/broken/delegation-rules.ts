@@ -1,4 +1,4 @@
-/** The rules of delegations (ARCHITECTURE §3.3), each with the way to leave it out. */
+/** The rules of delegations (ARCHITECTURE §3.3), and how to disable each. */
 import type { BrokenRule } from './rule.ts'
 
 export const DELEGATION_RULES = {

@@ -1,4 +1,4 @@
-/** The rules of expiry (ARCHITECTURE §3.3), each with the way to leave it out. */
+/** The rules of expiry (ARCHITECTURE §3.3), and how to disable each. */
 
 import type { Replica } from '../../chain/state.ts'
 import { isExpired, type Versioned } from '../../protocol/commands.ts'

@@ -1,6 +1,4 @@
-/**
- * The rules of the order of writes (PROTOCOL, "The order of writes"), each with the way to leave it out.
- */
+/** The rules of the order of writes (PROTOCOL, "The order of writes"), and how to disable each. */
 
 import type { ClientState, Request } from '../../client/core/state.ts'
 import { releaseNext } from '../../client/core/write-order.ts'

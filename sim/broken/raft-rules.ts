@@ -1,4 +1,4 @@
-/** The rules of Raft, each with the ways to leave it out. */
+/** The rules of Raft, and how to disable each. */
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { NO_WRITE } from '../../coordinator/raft/ids.ts'
 import type { RaftLog } from '../../coordinator/raft/log.ts'
@@ -53,7 +53,9 @@ function forgettingItsVote(raft: Raft, message: RaftMessage): RaftMessage {
   return message
 }
 
-/** The voter is made to believe that the last terms are the same: then only the lengths count. */
+/**
+ * Rewrites a vote request so that the last terms look equal. The voter then compares only the log lengths.
+ */
 function comparingLengths({ log }: Raft, message: RaftMessage): RaftMessage {
   if (message.type !== 'vote-request' && message.type !== 'pre-vote-request') return message
   return { ...message, lastTerm: log.lastTerm }
@@ -64,7 +66,7 @@ function countingTheWholeLog({ log }: Raft, message: RaftMessage): RaftMessage {
   return { ...message, outcome: { type: 'matched', index: log.last } }
 }
 
-/** Every entry after the snapshot counts as new, so the log is cut off behind the message. */
+/** Treats every entry after the snapshot as new, so the log is truncated after the message's last entry. */
 function countingOnlyTheSnapshot(_real: unknown, log: RaftLog, entries: readonly LogEntry[]): number {
   return entries.filter(({ index }) => index <= log.base.lastIndex).length
 }

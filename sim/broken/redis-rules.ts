@@ -1,4 +1,4 @@
-/** The rules of the Redis listener (REDIS, "Guarantees"), each with the way to leave it out. */
+/** The rules of the Redis listener (REDIS, "Guarantees"), and how to disable each. */
 import type { BrokenRule } from './rule.ts'
 
 export const REDIS_RULES = {

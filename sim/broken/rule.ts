@@ -7,9 +7,9 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 
 /**
- * A rule of the protocols that can be left out: to see what it is for, and to see that the checks notice it.
- * The exploration and the page leave it out of running cores, by the hooks below; a mutant leaves it out
- * of a build.
+ * A protocol rule that can be disabled, to show why it is needed and to test that the checks notice. The
+ * exploration and the teaching page disable it in running cores, with the hooks below. A mutant removes it
+ * from a build.
  */
 export interface BrokenRule {
   /** The rule, in words that can follow "without the rule that". */
@@ -17,14 +17,14 @@ export interface BrokenRule {
   readonly replica?: BrokenReplica
   readonly raft?: BrokenRaft
   readonly manager?: BrokenManager
-  /** The coordinators end a session while the lease that rests on it is still valid. */
+  /** The coordinators expire a session while the lease that depends on it is still valid. */
   readonly endsSessionsEarly?: true
   readonly mutant?: Mutation
 }
 
 /** How a replica behaves without the rule. */
 export interface BrokenReplica {
-  /** The replica takes its lease to be alive, for every event or only for version queries. */
+  /** The replica assumes that its lease is valid, for every event or only for version queries. */
   readonly ignoresLease?: 'always' | 'for-version-queries'
   /** Runs in place of a step of the core; `step` is the real one. */
   readonly step?: (
@@ -33,17 +33,17 @@ export interface BrokenReplica {
     step: (event: ReplicaEvent) => void,
     out: Outbox,
   ) => void
-  /** Returns what is sent in place of this message. */
+  /** Returns the message to send instead of this one. */
   readonly sends?: (replica: Replica, message: ChainMessage) => ChainMessage
 }
 
 /** How a member of a Raft ensemble behaves without the rule. */
 export interface BrokenRaft {
-  /** Returns what the core hears in place of this message. It may change what the core remembers. */
+  /** Returns the message that the core receives instead of this one. It may also change the core's state. */
   readonly hears?: (raft: Raft, message: RaftMessage) => RaftMessage
-  /** Messages leave before what they promise is on the disk. */
+  /** Messages are sent before the writes that they depend on are durable. */
   readonly impatient?: true
-  /** The disk reports every write as durable at once, and writes no faster than any other. */
+  /** The disk reports every write as durable at once, before it really is. */
   readonly diskLies?: true
   /** The disk keeps the term and forgets the vote. */
   readonly forgetsVote?: true
@@ -51,17 +51,17 @@ export interface BrokenRaft {
 
 /** How the chain manager behaves without the rule. */
 export interface BrokenManager {
-  /** Returns what is written in place of the planner's proposal. */
+  /** Returns the configuration to write instead of the planner's proposal. */
   readonly writes?: (proposal: Proposal) => ChainConfig
   /**
-   * Returns a configuration of its own, which the planner's assertions do not see; null: the planner decides.
+   * Returns a configuration that bypasses the planner and its assertions, or null to let the planner decide.
    */
   readonly proposes?: (config: ChainConfig, isAlive: (server: string) => boolean) => ChainConfig | null
 }
 
 /**
- * Leaves a rule out of a build of the whole program. It changes the statement or function below the line
- * `// Rule: name`, wherever that is, so the code may be reworded, renamed and moved.
+ * Removes a rule from a build of the whole program. It changes the statement or function below the marker `//
+ * Rule: name`, so that code may be edited, renamed and moved freely.
  */
 export interface Mutation {
   /**
@@ -76,15 +76,19 @@ export interface Mutation {
 }
 
 export interface BySimulation {
-  /** The search begins here, because this seed once failed. Any change of the code may shift the seeds. */
+  /**
+   * The first seed to try, because it once exposed this mutant. Any change of the code may shift the seeds.
+   */
   readonly seed: number
-  /** Kinds of faults to draw from, where all of them would need many more seeds. Default: all. */
+  /**
+   * The kinds of faults to use, if finding the bug with all kinds would need many more seeds. Default: all.
+   */
   readonly faults?: string
-  /** Only Redis clients can notice it. */
+  /** Only Redis clients can detect the mutant. */
   readonly redis?: true
 }
 
-/** For a rule that matters only in rare orders of events. */
+/** A mutant that the exploration detects, because its rule matters only in rare orders of events. */
 interface ByExploration {
   /** The options of `catenary explore move`. */
   readonly exploring: string

@@ -8,7 +8,7 @@ import { SESSION_RULES } from './session-rules.ts'
 import { SLOT_RULES } from './slot-rules.ts'
 import { ZNODE_RULES } from './znode-rules.ts'
 
-/** Every rule that can be left out, by its name. */
+/** Every rule that can be disabled, by name. */
 export const BROKEN_RULES = {
   ...CHAIN_RULES,
   ...SLOT_RULES,

@@ -1,4 +1,4 @@
-/** The rules of a change of the session timeout (ARCHITECTURE §5), each with the way to leave it out. */
+/** The rules for changing the session timeout (ARCHITECTURE §5), and how to disable each. */
 import type { BrokenRule } from './rule.ts'
 
 export const SESSION_RULES = {

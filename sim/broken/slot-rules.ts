@@ -1,4 +1,4 @@
-/** The rules by which slots move between chains (ARCHITECTURE §3.4), each with the way to leave it out. */
+/** The rules for moving slots between chains (ARCHITECTURE §3.4), and how to disable each. */
 
 import type { ClientRequest, ClientWrite, Outbox } from '../../chain/events.ts'
 import { areToCome } from '../../chain/slots/slot-owner.ts'
@@ -14,7 +14,7 @@ import type { BrokenRule } from './rule.ts'
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 
-/** Moves, and what makes them difficult. */
+/** Slot moves, and the faults that can disturb them. */
 const FAULTS = 'slot-moves,crash,pause,partition,link-break,client-crash'
 
 /** Scopes of `catenary explore move` in which each chain has one member. */
@@ -113,7 +113,7 @@ export const SLOT_RULES = {
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
-/** The entry that gives the slots up counts only once it is clean. */
+/** Ignores the entry that gives the slots up while it is still dirty. */
 function orGivingUp(isUntouched: () => boolean, { log }: Replica): boolean {
   return isUntouched() || log.isDirty(GIVEN_KEY)
 }
@@ -130,7 +130,7 @@ function asIfMoving(_real: unknown, { chain }: Replica, _from: unknown, asked: S
   return { number: asked.move, from: 'c0', to: chain }
 }
 
-/** Only the new chain names a version. */
+/** Lets the old chain report without waiting for its disk. It is the chain whose `kept` has no version. */
 function orOfTheOldChain(real: () => unknown, { slots: { kept } }: Replica): unknown {
   return kept !== null && kept.version === undefined ? { move: kept.move, epoch: kept.epoch } : real()
 }

@@ -1,4 +1,4 @@
-/** The rules of the coordinators' sessions, watches and znodes, each with the way to leave it out. */
+/** The rules of the coordinators' sessions, watches and znodes, and how to disable each. */
 import type { BrokenRule } from './rule.ts'
 
 export const ZNODE_RULES = {

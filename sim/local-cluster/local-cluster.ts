@@ -347,7 +347,7 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
       '--coordinator',
       client,
       ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
-      // Tells the server its Redis replica port. Here that is its peer port, so no extra port is needed.
+      // These servers need no separate peer port, so its number is free for the Redis replica port.
       ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
       ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
       ...(options.ownZones ? ['--zone', name] : []),

@@ -1,8 +1,8 @@
 /**
- * Gives each process a boot id of its own, so that a power cut can change it. LMDB reads the boot id to
- * distinguish a crash of the process, after which it trusts its newest commit, from a crash of the machine,
- * after which it trusts only what was flushed. Every process runs in a mount namespace of its own. There it
- * sees its own boot id and its own disk only, because it would keep the other disks mounted.
+ * Gives each process its own boot id, so that a simulated power cut can change it. LMDB uses the boot id to
+ * tell a process crash, after which it trusts its newest commit, from a machine crash, after which it trusts
+ * only flushed data. Each process runs in its own mount namespace. There it sees only its own disk, because
+ * it would otherwise keep the other disks mounted.
  */
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -11,8 +11,8 @@ import { systemCommand } from './system-command.ts'
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 /**
- * $1 is the file with the boot id, $2 is the disk to keep, and the program follows. Other loop devices are
- * unmounted, also those of another torture.
+ * A shell script. $1 is the file with the boot id, $2 is the disk to keep, and the program follows. All other
+ * loop devices are unmounted, including those of another torture run.
  */
 const ENTER = `boot=$1; own=$2; shift 2
 while read -r device path rest; do
@@ -48,7 +48,7 @@ export class BootIds {
     return join(this.#directory, name)
   }
 
-  /** From its next start on, the process believes that the machine was started anew. */
+  /** Changes the boot id, so that at its next start the process believes that the machine has rebooted. */
   reboot(name: string): void {
     writeFileSync(this.#file(name), `${randomUUID()}\n`)
   }

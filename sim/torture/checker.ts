@@ -6,7 +6,7 @@ import type { HistoryEvent } from '../checker/operations.ts'
 import { allOf, type Verdict } from '../checker/verdict.ts'
 import { operationsOf } from '../client/history.ts'
 
-/** Effort for one group. Beyond it the answer is `unknown`. */
+/** Search limit for one group. If it is reached, the result is `unknown`. */
 const CONFIGURATIONS_MAX = 5_000_000
 const GROUP_SECONDS_MAX = 20
 
@@ -27,6 +27,6 @@ export async function checkHistory(
   return allOf('transactions', verdicts)
 }
 
-/** The parts that are not found linearizable. */
+/** The parts that are not linearizable, or whose result is unknown. */
 export const doubtfulIn = ({ parts }: Verdict) =>
   parts.filter(({ conclusion }) => conclusion !== 'linearizable')

@@ -1,8 +1,8 @@
 /**
- * A disk of its own for one process: a file system in a file. It can be filled, and its power can be cut.
- * Then everything that was not synced is lost, data and directories, as on a real machine: the file system is
- * shut down without a flush of its journal, and mounted again. This also holds for the store's own files. It
- * needs root, loop devices, ext4, and perl for a system call that no shell has.
+ * A separate disk for one process: a file system in an image file. It can be filled, and its power can be
+ * cut. A power cut shuts the file system down without flushing its journal, and mounts it again. As on a real
+ * machine, all unsynced data and directory changes are lost, including those of the store's files. This needs
+ * root, loop devices, ext4, and perl for a system call that no shell offers.
  */
 import { spawnSync } from 'node:child_process'
 import {
@@ -29,14 +29,17 @@ const BALLAST = 'lost+found/ballast'
 const SHUT_DOWN =
   'my $f = pack("L", 2); open(F, "<", $ARGV[0]) or die "$!\\n"; ioctl(F, 0x8004587d, $f) or die "$!\\n"'
 
-/** Number of the system call, by processor. */
+/** The number of the `sync_file_range` system call, by CPU architecture. */
 const SYNC_FILE_RANGE: Readonly<Record<string, number>> = { x64: 277, arm64: 84 }
 const RANGE_BYTES = 16 * 1024
-/** Greatest number of ranges in one file, from its beginning. */
+/** Only this many ranges at the beginning of each file may be written back before a power cut. */
 const RANGES_MAX = 256
 const WRITE_RANGES = `my $call = shift @ARGV;
 while (@ARGV) { my ($file, $at) = splice(@ARGV, 0, 2); open(F, "<", $file) or next; syscall($call, fileno(F), int($at), ${RANGE_BYTES}, 7); close(F) }`
-/** The test file is in the one directory that every new file system has. The rest belongs to the process. */
+/**
+ * Our probe file is in `lost+found`, which every new file system has. The rest of the disk belongs to the
+ * process.
+ */
 const PROBE = 'lost+found/probe'
 const REMOUNTS_MAX = 40
 
@@ -77,7 +80,7 @@ export class Disk {
     await systemCommand('mount', ['-o', 'loop', this.#image, this.path])
   }
 
-  /** Fills the disk, as far as whole blocks go. */
+  /** Fills all free blocks of the disk with a ballast file. */
   async fill(): Promise<void> {
     const ballast = join(this.path, BALLAST)
     const { bavail, bsize } = statfsSync(this.path)
@@ -95,16 +98,16 @@ export class Disk {
     }
   }
 
-  /** Removes the ballast for good: a power cut right after it does not bring it back. */
+  /** Deletes the ballast file durably, so that a power cut right afterwards does not bring it back. */
   free(): void {
     rmSync(join(this.path, BALLAST), { force: true })
     syncFile(join(this.path, PROBE)) // commits the journal
   }
 
   /**
-   * Loses everything that was not synced. No process may have a file open on the disk, so its process was
-   * killed before. The kernel may have written any part of the unsynced data before, in any order: with rng,
-   * it writes some of it.
+   * Loses all unsynced data. Kill the disk's process first: no file may be open. A real kernel may already
+   * have written any part of the unsynced data, in any order. If `rng` is given, a random part is written
+   * first.
    */
   async cutPower(rng: Rng | null = null): Promise<void> {
     if (rng !== null) await this.#writeSome(rng)

@@ -1,13 +1,18 @@
 /** Kinds of faults in a torture. */
 
 /**
- * `kill`: SIGKILL, and a restart later. `pause`: SIGSTOP, shorter or longer than the session timeout.
- * `partition`: packets between some processes vanish, in one direction or both. `slow`: a link with little
- * bandwidth or a long delay. `disk-full`: the disk has no room for a while. `power-cut`: the process is
- * killed, and whatever was not synced is lost. `scale`: no fault, but an operator changes how many members
- * the chains have, and changes it back. `chains`: chains are added or removed. `move`: slots go to another
- * chain. `rebalance`: members and heads move. `kill-manager`: slots move, and the manager is killed
- * meanwhile.
+ * The kinds of faults:
+ * - `kill`: SIGKILL, and a restart later.
+ * - `pause`: SIGSTOP, for less or more than the session timeout.
+ * - `partition`: packets between some processes are dropped, in one direction or both.
+ * - `slow`: a link has little bandwidth or a long delay.
+ * - `disk-full`: the disk has no free space for a while.
+ * - `power-cut`: the process is killed, and its unsynced data is lost.
+ * - `scale`: an operator changes the number of members of the chains, and changes it back.
+ * - `chains`: chains are added or removed.
+ * - `move`: slots move to another chain.
+ * - `rebalance`: members and heads move.
+ * - `kill-manager`: the manager is killed while slots move.
  */
 export const FAULT_KINDS = [
   ...(['kill', 'pause', 'partition', 'slow', 'disk-full', 'power-cut'] as const),
@@ -27,15 +32,15 @@ export type Target =
   | { readonly type: 'all-servers' }
   | { readonly type: 'all-coordinators' }
   | { readonly type: 'everything' }
-  /** All chains, which are to have so many members. */
+  /** All chains, with the number of members that each should get. */
   | { readonly type: 'chains'; readonly replicas: number }
-  /** The cluster, which is to have so many chains. */
+  /** The cluster, with the number of chains that it should get. */
   | { readonly type: 'cluster'; readonly chains: number }
   | { readonly type: 'slots' | 'members' | 'manager' }
 
 /**
- * The processes from which a partition cuts its victim off. `processes`: all but the clients, which can then
- * ask a server that nobody else can hear.
+ * The processes from which a partition cuts its victim off. `processes` means all except the clients, which
+ * can then still query the isolated server.
  */
 export type Side = 'peers' | 'coordinators' | 'servers' | 'clients' | 'processes' | 'everyone'
 /** `in`: packets to the victim vanish. `out`: packets from it vanish. */
@@ -51,16 +56,16 @@ export interface PlannedFault {
   readonly cut: { readonly side: Side; readonly way: Way } | null
 }
 
-/** After such a fault, no part of the cluster can go on. */
+/** Whether a fault hits so many processes that no part of the cluster can make progress. */
 export const takesMany = ({ target }: PlannedFault) =>
   target.type === 'everything' || target.type === 'all-servers' || target.type === 'all-coordinators'
 
-/** A fault that has happened. Times are those of the recorder. */
+/** A fault that was injected. Its times are on the history recorder's clock. */
 export interface InflictedFault {
   readonly kind: FaultKind
   readonly what: string
   readonly fromUs: number
-  /** Time of the healing: the process runs again, or the link is back. The cluster may need longer. */
+  /** The time at which the fault ended. The cluster may need longer to recover. */
   readonly toUs: number
 }
 

@@ -12,7 +12,7 @@ export interface Counts {
 export interface FaultFigures extends Counts {
   readonly kind: FaultKind | 'all'
   readonly count: number
-  /** Longest time without an answer to any read (write) of any client that overlaps with such a fault. */
+  /** The longest time during such a fault in which no client's read (or write, below) was answered. */
   readonly readStallMs: number
   readonly writeStallMs: number
 }
@@ -25,7 +25,10 @@ interface Ends {
   readonly writesOk: number[]
 }
 
-/** Makes one row for each kind that happened, and one for the whole. An operation counts at its end. */
+/**
+ * Computes one row for each kind of fault that happened, and one for the total. An operation is counted at
+ * the time when it ends.
+ */
 export function faultFigures(
   events: readonly HistoryEvent[],
   inflicted: readonly InflictedFault[],

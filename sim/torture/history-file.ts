@@ -24,7 +24,7 @@ export function eventsOf(
   return events.filter(({ op }) => ids.has(op))
 }
 
-/** Draws the parts that are not found linearizable, each on a time line of its own. */
+/** Writes an HTML page with a timeline for each part that was not found to be linearizable. */
 export function writePage(file: string, verdict: Verdict, { command }: { readonly command: string }): void {
   const parts = doubtfulIn(verdict)
   const operations = parts.reduce((sum, part) => sum + part.operations.length, 0)

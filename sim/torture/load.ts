@@ -1,4 +1,4 @@
-/** All clients of a torture, from the first operation to the last look at every key. */
+/** All clients of a torture run, from the first operation to the final read of every key. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startEngine } from '../../client/connect.ts'
 import type { Engine } from '../../client/engine.ts'
@@ -16,18 +16,21 @@ import { RedisWitness } from './redis-witness.ts'
 /** Longest pause between two operations of one client. */
 const PAUSE_MS = 8
 /**
- * The recorded operations stay in memory until they are checked. In a torture that is longer than this,
+ * The recorded operations stay in memory until they are checked. So in a run that is longer than this,
  * clients pause longer.
  */
 const FULL_RATE_MS = 5 * 60_000
-/** Other clients read a key that is just being written: for this share of the writes, and so much later. */
+/**
+ * Echo reads, in which another client reads a key that is just being written: their share of the writes, and
+ * their delay.
+ */
 const ECHOES = { share: 0.3, afterMs: [0, 5] } as const
-/** Share of the operations that have a time or a number at one of its bounds. */
+/** Share of the operations that use a boundary value for a time or a number. */
 const EDGE_SHARE = 0.05
-/** An operation ends by its timeout at the latest, which is shorter. */
+/** Time to wait for pending operations. It is longer than any operation's timeout. */
 const ENDED_WITHIN_MS = 20_000
 const READ_WITHIN_MS = 60_000
-/** A server that leaves this many reads without an answer is no member now. */
+/** A server that fails to answer this many reads is assumed not to be a member. */
 const UNANSWERED_MAX = 5
 
 interface LoadOptions {
@@ -47,8 +50,8 @@ export class Load {
   readonly #witnesses: (PinnedReader | RedisWitness)[] = []
 
   /**
-   * Half of the clients have sessions, the others have none. One pinned reader for each server joins them,
-   * and two clients of Redis if ioredis is installed.
+   * Starts the clients. Half of them have sessions. There is also one pinned reader for each server, and two
+   * Redis clients if ioredis is installed.
    */
   static async start(cluster: LocalCluster, options: LoadOptions): Promise<Load> {
     const load = new Load(cluster, options)
@@ -109,7 +112,7 @@ export class Load {
     return { history, groups: this.#groups, rng: rng.fork(witness), pauseMsMax: this.#pauseMsMax }
   }
 
-  /** Lets every client end its present operation. */
+  /** Stops the clients after their current operations. */
   async stop(): Promise<void> {
     for (const workload of this.#workloads) workload.finish()
     await Promise.all(this.#witnesses.splice(0).map((witness) => witness.stop()))
@@ -129,8 +132,8 @@ export class Load {
   }
 
   /**
-   * Reads the keys at each server by itself, because the replicas of a chain must agree. A server that does
-   * not answer is no member now.
+   * Reads the keys at each server separately, because the replicas of a chain must agree. A server that does
+   * not answer is assumed not to be a member.
    */
   async readBackAtServers(signal: AbortSignal): Promise<void> {
     for (const { name } of this.#cluster.servers) {
@@ -148,7 +151,7 @@ export class Load {
     }
   }
 
-  /** Does not wait for answers, so operations under way fail. */
+  /** Closes the clients without waiting, so pending operations fail. */
   async close(): Promise<void> {
     for (const workload of this.#workloads) workload.finish()
     await Promise.all([
@@ -159,9 +162,8 @@ export class Load {
 }
 
 /**
- * What the simulator's workload needs of a client, over the engine of a real one. The engine tells of an
- * answer in the middle of its step, so the workload hears of it afterwards: it may begin the next operation
- * at once.
+ * Adapts the engine of a real client to the simulator's workload. The engine reports an answer in the middle
+ * of a step. The workload receives it after that step, because it may start the next operation at once.
  */
 const clientOver = (engine: Engine, name: string): WorkloadClient => ({
   process: { name, alive: true, incarnation: 1, timers: nodeTimers, note: () => {}, onCrash: () => {} },

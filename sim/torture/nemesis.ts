@@ -27,7 +27,7 @@ interface NemesisOptions {
   readonly say: (text: string) => void
 }
 
-/** A process that ends at once is started again at most this often. */
+/** Interval of the check for crashed processes. It also limits how often a process is restarted. */
 const WATCH_MS = 500
 const MOVE_BEGINS_MS_MAX = 3000
 const UP_MS_MAX = 20_000
@@ -36,10 +36,10 @@ export class Nemesis {
   readonly #options: NemesisOptions
   readonly #inflicted: InflictedFault[] = []
   readonly #stumbles: string[] = []
-  /** Processes that suffer a fault now. */
+  /** Processes that a fault currently affects. */
   readonly #busy = new Set<string>()
   readonly #active = new Set<Promise<unknown>>()
-  /** Faults that could not be started or healed. The reason is the machine, not the cluster. */
+  /** Errors from starting or healing a fault. They are caused by the machine, not by the cluster. */
   readonly #failures: unknown[] = []
   readonly #metFullDisks = new Set<string>()
   #watch: NodeJS.Timeout | null = null
@@ -95,7 +95,7 @@ export class Nemesis {
         if (this.#failures.length > 0) break
       }
     } finally {
-      // This also happens after an interruption, so that the next reader finds all of them healed
+      // Wait even after an interruption, so that no fault is left active.
       await Promise.all(this.#active)
       clearInterval(this.#watch)
     }
@@ -230,7 +230,7 @@ export class Nemesis {
   }
 
   /**
-   * A server that has met a full disk has left its chains for good. It is restarted when there is room again.
+   * Fills disks. A server whose disk is full leaves its chains until it restarts, so the healing restarts it.
    */
   async #fillDisks(victims: readonly string[]): Promise<Heal> {
     const { disks } = this.#options.testbed
@@ -256,13 +256,13 @@ export class Nemesis {
     }
   }
 
-  /** Does not wait for the order: the next fault may be what keeps it back. */
+  /** Does not wait for the order to complete, because the next fault may delay it. */
   async #order(order: Promise<unknown>, takeBack: Heal = async () => {}): Promise<Heal> {
-    order.catch(() => {}) // the healing reports it
+    order.catch(() => {}) // the error is reported when the fault is healed
     return () => order.then(takeBack)
   }
 
-  /** Gives half of a range to another chain. If there is only one chain, it adds one. */
+  /** Moves half of a slot range to another chain. If there is only one chain, it adds one. */
   async #moveSlots(): Promise<unknown> {
     const { cluster, operator, rng } = this.#options
     const owners = (await cluster.configurations()).filter(({ slots }) => slots.length > 0)
@@ -295,7 +295,7 @@ export class Nemesis {
     switch (target.type) {
       case 'member': {
         const configs = await cluster.configurations()
-        // Another chain stands for one that has been removed.
+        // If the planned chain has been removed, use another one.
         const config = configs.find(({ chain }) => chain === `c${target.chain}`) ?? configs.at(-1)
         const members = config?.members.map(({ server }) => server) ?? []
         const found = { head: members[0], middle: members[1], tail: members.at(-1) }[target.position]
@@ -324,7 +324,7 @@ export class Nemesis {
     }
   }
 
-  /** A process that found a bug ends itself (status 70). It is started again, and its output is kept. */
+  /** Finds processes that exited because of a bug (status 70). Keeps their output and restarts them. */
   #lookForStumbles(): void {
     for (const process of this.#options.cluster.processes) {
       if (process.isRunning || this.#busy.has(process.name)) continue

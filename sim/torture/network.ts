@@ -1,8 +1,7 @@
 /**
- * Gives every process a network of its own: a namespace that is joined to the others by a router, in which
- * packets can be made to vanish. As in a real partition nobody is told: connections stay open, and data is
- * sent again until the way is free or the sender gives up. It needs root, `ip`, `nsenter`, and for slow links
- * `tc`.
+ * Gives every process its own network namespace. A router connects the namespaces and can drop packets. As in
+ * a real partition, the processes get no error: connections stay open, and TCP retransmits until the
+ * partition ends or the sender gives up. This needs root, `ip`, `nsenter`, and `tc` for slow links.
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
@@ -13,7 +12,7 @@ import { systemCommand } from './system-command.ts'
 const PREFIX = '198.18'
 const NAMESPACES = '/run/netns'
 const PROCESSES_MAX = 60
-/** Names of this program's namespaces. The number is the process that made one. */
+/** Matches the names of our namespaces. The number is the pid of the process that created the namespace. */
 const NAME = /^catenary-(\d+)-/
 
 const ip = (...args: string[]) => systemCommand('ip', args)
@@ -73,8 +72,8 @@ export class Network {
   }
 
   /**
-   * Every process has four addresses: the second is its own, the first is the router's. The first four belong
-   * to the clients.
+   * Each process has a block of four addresses: the router gets the first usable one, and the process the
+   * second. The first block belongs to the clients.
    */
   #address(index: number, side: 'router' | 'own'): string {
     return `${PREFIX}.${this.#subnet}.${4 * (index + 1) + (side === 'router' ? 1 : 2)}`
@@ -112,8 +111,8 @@ export class Network {
   }
 
   /**
-   * Programs are started by `nsenter`, not by `ip netns exec`, which also gives them a mount namespace of
-   * their own and so would keep every disk mounted.
+   * Programs are started with `nsenter`. `ip netns exec` would also create a mount namespace, which would
+   * keep every disk mounted.
    */
   site(name: string): LocalSite {
     const launcher = ['nsenter', `--net=${NAMESPACES}/${this.#namespace(name)}`]
@@ -130,8 +129,8 @@ export class Network {
   }
 
   /**
-   * Makes packets to a process late, by a delay where the kernel has one (netem), otherwise by little
-   * bandwidth (tbf).
+   * Slows packets to a process down: with a delay if the kernel has netem, otherwise with a bandwidth limit
+   * (tbf).
    */
   async slow(name: string): Promise<Heal> {
     const device = ['-n', this.#hub, 'qdisc', 'add', 'dev', `v${this.#names.indexOf(name)}`, 'root']
@@ -151,7 +150,7 @@ export class Network {
     this.#remove()
   }
 
-  /** Not a promise, because it also runs when the process ends. */
+  /** This is synchronous, because it also runs when the process exits. */
   #remove(): void {
     spawnSync('ip', ['link', 'del', this.#uplink])
     for (const name of [...this.#names, 'router']) spawnSync('ip', ['netns', 'del', this.#namespace(name)])
@@ -166,7 +165,7 @@ function once(act: () => Promise<unknown>): Heal {
   }
 }
 
-/** Removes what a killed process has left behind. */
+/** Removes the namespaces that a killed torture run has left behind. */
 function removeAbandoned(): void {
   if (!existsSync(NAMESPACES)) return
   for (const name of readdirSync(NAMESPACES)) {

@@ -1,7 +1,7 @@
 /**
- * Reads at one server and at no other, without retries: the answers of this very replica, also after it was
- * dropped, cut off or woken after a long pause. The real client would go elsewhere, so a stale read shows
- * here first.
+ * A client that reads from one fixed server, without retries, even after that replica was dropped, cut off or
+ * paused for a long time. The real client would switch to another server, so this one finds stale reads
+ * first.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -17,7 +17,7 @@ import { shownOf } from '../client/kv-operations.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { LocalCluster } from '../local-cluster/local-cluster.ts'
 
-/** Longer than any pause: an answer that was due before the pause may come after it. */
+/** The read timeout. It is longer than any pause, because a paused server may answer after it resumes. */
 const PATIENCE_MS = 8000
 const AFTER_FAILURE_MS = 100
 
@@ -34,13 +34,13 @@ export class PinnedReader {
   readonly #options: PinnedReaderOptions
   readonly #transport: Transport
   #nextCall = 1
-  /** The chains as this very server has told them last. */
+  /** The chain configurations that this server reported last. */
   #chains: readonly ChainConfig[] = []
   #waiting: { call: number; answer: (reply: ServerMessage | null) => void } | null = null
   #stopped = false
   #ended: Promise<void> = Promise.resolve()
 
-  /** The reader reads when `read` is called, and after `start` by itself. */
+  /** Opens a reader. It reads on each call of `read`, and continuously after `start`. */
   static async open(
     cluster: LocalCluster,
     server: string,
@@ -68,7 +68,7 @@ export class PinnedReader {
 
   start(): void {
     this.#ended = this.#work()
-    this.#ended.catch(() => {}) // `stop` reports it
+    this.#ended.catch(() => {}) // `stop` reports the error
   }
 
   async stop(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * ioredis as a witness: it works on the keys of the native clients, and its operations are checked with
+ * An ioredis client that works on the keys of the native clients. Its operations are checked together with
  * theirs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -29,7 +29,7 @@ export class RedisWitness {
       host: cluster.host(server.name),
       port: cluster.redisPort(server.name),
     }))
-    // It follows redirections. It must not repeat a write that got no answer, because that could count twice.
+    // The client follows redirects. It must not retry an unanswered write, which could take effect twice.
     const redis = new Cluster(listeners, {
       scaleReads: 'all',
       slotsRefreshInterval: 1000,
@@ -45,7 +45,7 @@ export class RedisWitness {
     this.#name = name
     this.#options = options
     this.#redis = redis
-    this.#redis.on('error', () => {}) // the operations fail, too
+    this.#redis.on('error', () => {}) // the failed operations report the error
     this.#ended = this.#work()
   }
 

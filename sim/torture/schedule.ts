@@ -1,6 +1,6 @@
 /**
- * Plans the faults from a seed: the same seed gives the same plan. The faults strike a real machine, which
- * repeats nothing exactly.
+ * Plans the faults from a seed. The same seed gives the same plan, but not the same run, because the machine
+ * is real.
  */
 import type { Rng } from '../kernel/rng.ts'
 import { type FaultKind, type PlannedFault, type Side, type Target, takesMany, type Way } from './faults.ts'
@@ -15,7 +15,7 @@ interface ScheduleOptions {
   readonly sessionTimeoutMs: number
 }
 
-/** Time before the first fault, so that there is something to lose. */
+/** Time before the first fault, so that there is data to lose. */
 const CALM_MS = 1500
 /** Probability that a fault begins while the one before it lasts. */
 const OVERLAP = 0.35
@@ -67,7 +67,10 @@ const ORDERS: Partial<Record<FaultKind, (options: ScheduleOptions) => Target>> =
   'kill-manager': () => ({ type: 'manager' }),
 }
 
-/** Mostly draws roles, because rules depend on them. */
+/**
+ * Draws one target. It usually draws a role, such as head or tail, because the protocol's rules depend on
+ * roles.
+ */
 function drawOne({ rng, servers, coordinators, chains }: ScheduleOptions): Target {
   const fraction = rng.fraction()
   if (fraction < 0.55)

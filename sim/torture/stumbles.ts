@@ -1,11 +1,11 @@
 import type { LocalCluster } from '../local-cluster/local-cluster.ts'
 
 /**
- * Finds output of processes that reports a bug: a line of pino's level 60, or anything that is no log line at
- * all, such as a stack trace.
+ * Finds process output that indicates a bug: a fatal log line (pino's level 60), or anything that is not a
+ * log line, such as a stack trace.
  *
- * @param metFullDisks - processes that have met a full disk. Messages of libraries about that, and a start
- * that is refused because of it, are right.
+ * @param metFullDisks - processes whose disk was full. For them, library messages about the full disk and a
+ * refused start are expected.
  */
 export function findStumbles(cluster: LocalCluster, metFullDisks: ReadonlySet<string>): string[] {
   return cluster.processes.flatMap(({ name, output }) => {

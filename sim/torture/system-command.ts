@@ -1,8 +1,10 @@
 import { execFile } from 'node:child_process'
 
 /**
- * Runs a program of this system to its end. @returns its output. @throws the program failed. The message has
- * its complaint.
+ * Runs a system program until it exits.
+ *
+ * @returns its output.
+ * @throws if the program fails. The message includes its error output.
  */
 export function systemCommand(program: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {

@@ -1,6 +1,6 @@
 /**
- * The whole torture: a cluster of real processes, clients that record, faults, and the verdict on the
- * recorded history.
+ * The torture test: runs clients and faults against a cluster of real processes, and checks the recorded
+ * history.
  */
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,7 +27,10 @@ export interface TortureOptions {
   readonly entry: string
   readonly durationMs: number
   readonly seed: number
-  /** Null: all faults that this machine allows. Named ones must be allowed. */
+  /**
+   * The faults to use, or null for all that this machine allows. A named fault that it does not allow is an
+   * error.
+   */
   readonly faults: readonly FaultKind[] | null
   readonly clients: number
   readonly coordinators: number
@@ -51,7 +54,7 @@ export interface TortureOptions {
 interface TortureTalk {
   say(text: string): void
   progress(text: string): void
-  /** Ends the torture early and cleanly; then it throws. */
+  /** Aborts the run. The torture then cleans up and throws. */
   readonly signal: AbortSignal
 }
 
@@ -156,7 +159,7 @@ async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTal
     )
     return await checked(options, cluster, await suffered(options, stage, cluster, talk), talk)
   } catch (error) {
-    talk.signal.throwIfAborted() // errors are expected now, because everything is being ended
+    talk.signal.throwIfAborted() // errors are expected after an abort
     const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
     cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
     throw new Error(`the torture could not be ended: ${(error as Error).message}; all logs: ${out}`, {
@@ -176,8 +179,8 @@ interface Suffered {
 }
 
 /**
- * The time of the clients, from the first operation to the last: faults, healing, full strength, and a look
- * at every key.
+ * The main phase of a run: clients work during the faults, the cluster heals and recovers, and every key is
+ * read.
  */
 async function suffered(
   options: TortureOptions,
@@ -237,8 +240,8 @@ async function suffered(
 }
 
 /**
- * Waits for full strength, or for the end of the torture: an interrupted torture must not wait for what will
- * never come.
+ * Waits until the cluster has fully recovered. Stops waiting if the run is aborted, because recovery may then
+ * never happen.
  */
 function untilWhole(cluster: LocalCluster, signal: AbortSignal): Promise<void> {
   const stopped = new Promise<never>((_, reject) => {

@@ -6,12 +6,12 @@ import type { Step } from './steps.ts'
 
 const STEPS_MAX = 40
 const LABEL_MAX = 48
-/** Pixels between two moments, at least. */
+/** Minimum distance between two events, in pixels. */
 const GAP = 12
 
 /**
- * Keeps the culprits, and the operations that are nearest in time to the last of them. Without culprits, it
- * keeps the end of the order that was found.
+ * Keeps the culprits (the operations that cause the failure), and the operations nearest in time to the last
+ * of them. Without culprits, it keeps the end of the order that was found.
  */
 export function excerptOf(steps: readonly Step[]): readonly Step[] {
   const focus =
@@ -27,8 +27,8 @@ export function excerptOf(steps: readonly Step[]): readonly Step[] {
 }
 
 /**
- * Gives each call and each answer a position in pixels. Only the order of the moments is kept, because
- * nothing else matters for linearizability. A call waits until the previous label of its client has ended.
+ * Gives each call and each answer a position in pixels. Only the order of the events is kept, because nothing
+ * else matters for linearizability. A call is moved right until it clears the previous label of its client.
  */
 export function spaced(steps: readonly Step[]): { operations: ChartOperation[]; width: number } {
   const moments = steps.flatMap((step) => [

@@ -1,4 +1,4 @@
-/** Writes a verdict as one HTML page that needs nothing else, and has no script. */
+/** Renders a verdict as one self-contained HTML page without scripts. */
 import { labelOf } from '../checker/explain/labels.ts'
 import { clip, plural, visible } from '../checker/explain/text.ts'
 import type { ModelName } from '../checker/operations.ts'
@@ -10,7 +10,7 @@ import { type Step, smallestSteps, wholeSteps } from './steps.ts'
 
 interface PageOptions {
   readonly title: string
-  /** The origin of the history: a file, or the command that makes it again. */
+  /** The origin of the history: a file, or the command that reproduces it. */
   readonly source?: string
 }
 

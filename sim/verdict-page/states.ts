@@ -1,14 +1,14 @@
-/** Follows an order of operations, to say in words what the state is after each of them. */
+/** Replays an order of operations, to describe the state after each of them. */
 import { factsOf, keyValueOf } from '../checker/explain/facts.ts'
 import { clip, valueText } from '../checker/explain/text.ts'
 import type { Cell } from '../checker/models/cell.ts'
 import { keysOf, stepKeyValue } from '../checker/models/key-value-step.ts'
 import type { ModelName, Operation } from '../checker/operations.ts'
 
-/** A register is the key ''. Keys that nobody has touched are not in it. */
+/** The state of each key that has been used so far. A register is the key ''. */
 export type FollowedState = Map<string, Cell>
 
-/** Tells whether this model's states can be followed. */
+/** Whether the states of this model can be replayed. */
 export const canFollow = (model: ModelName): boolean => model !== 'znodes'
 
 /**
@@ -19,7 +19,8 @@ export const canFollow = (model: ModelName): boolean => model !== 'znodes'
 export function follow(state: FollowedState, operation: Operation): string | null {
   const { input, output } = keyValueOf(operation)
   const { shows } = factsOf(operation)
-  // Recorders differ in what an untouched key holds, and the checker has checked it.
+  // In some formats an unused key holds '', in others nothing. Accept both: the checker has already checked
+  // that.
   const isEmpty = (key: string) => shows.some((shown) => shown.key === key && shown.value === '')
   const untouched = (key: string): Cell => ({ value: isEmpty(key) ? '' : null, version: 0, isExact: false })
   const before = new Map(keysOf(input).map((key) => [key, state.get(key) ?? untouched(key)]))

@@ -17,8 +17,9 @@ const SEARCHED_OPERATIONS_MAX = 24
 const SEARCHED_CONFIGURATIONS_MAX = 20_000
 
 /**
- * Explains all operations of a part. If it has a smallest failing history, that is marked. The order of the
- * verdict would mislead here: the search stops as soon as it foresees a failure, which can be long before it.
+ * Explains all operations of a part, and marks its smallest failing history if it has one. The verdict's
+ * order would mislead here: the search stops as soon as it foresees a failure, which can be long before the
+ * failure.
  */
 export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
@@ -27,7 +28,7 @@ export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
 
 /**
  * Explains the smallest failing history of a part. Its order is searched again if that is cheap, because the
- * order of the verdict rests on operations that shrinking has taken out.
+ * verdict's order depends on operations that shrinking has removed.
  */
 export function smallestSteps(model: ModelName, smallest: readonly Operation[]): Step[] {
   if (!canFollow(model) || smallest.length > SEARCHED_OPERATIONS_MAX)
@@ -47,7 +48,7 @@ function extended(operations: readonly Operation[], order: readonly number[]): r
   return fitting === undefined || rest.length === 1 ? order : extended(operations, [...order, fitting.id])
 }
 
-/** Lists operations by their calls, and marks those that are wrong together. */
+/** Lists operations in the order of their calls, and marks those that contradict each other. */
 function unorderedSteps(operations: readonly Operation[], culprits: readonly Operation[]): Step[] {
   const ids = new Set(culprits.map(({ id }) => id))
   return operations.toSorted(byCall).map((operation) => {
@@ -72,7 +73,7 @@ function orderedSteps(
     const remark = state === null ? '' : `⇒ ${stateText(state)}`
     steps.push({ operation, position: steps.length + 1, isCulprit: false, remark })
   }
-  // A search that was ended by a limit has refuted nothing.
+  // A search that hit a limit has not proved a violation.
   const stuck = conclusion === 'not-linearizable' ? obstacles([...rest.values()], state) : null
   for (const operation of rest.values()) {
     const why = stuck?.get(operation)

@@ -1,8 +1,8 @@
 import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
 
 /**
- * The cable between a client and its network. It can be pulled for a moment, so that the client goes on at
- * the next member, or for a while.
+ * A client's network cable. Pulling it briefly makes the client reconnect to the next member. It can also
+ * stay unplugged for a while.
  */
 export class Cable {
   #present: { readonly link: Link; readonly events: LinkEvents } | null = null
@@ -23,7 +23,7 @@ export class Cable {
     }
   }
 
-  /** Breaks the connection. A timer of the client's process must call this. */
+  /** Breaks the connection. Call it only from a timer of the client's process. */
   move(): void {
     const present = this.#present
     this.#present = null

@@ -15,7 +15,7 @@ const FORETOLD = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] as const
 /** The client's answer without the zxid. */
 type Told = Omit<ZnodeOutput, 'zxid'>
 
-/** One operation of a history, and how to ask a client for it. */
+/** One operation of a history, and the client call that performs it. */
 export interface CheckedOperation {
   readonly input: ZnodeInput
   readonly call: (client: CoordinatorClient) => Promise<Told>
@@ -27,8 +27,7 @@ const TEXT = new TextDecoder()
 const isRead = ({ f }: ZnodeInput) => f === 'read' || f === 'children' || f === 'sync'
 
 /**
- * Draws an operation. `watch` is told of changes by reads that set a watch. `value` is one that no other
- * write of the run has.
+ * Draws an operation. `watch` is the callback for reads that set a watch. `value` must be unique in the run.
  */
 export function drawChecked(
   rng: Rng,
@@ -50,7 +49,7 @@ export function drawChecked(
   return sync()
 }
 
-/** A sync: the member catches up with what it lacks before the next read. */
+/** A sync, which makes the member catch up before the next read. */
 export const sync = (): CheckedOperation => ({
   input: { f: 'sync' },
   call: (client) => client.sync('/').then(() => DONE),
@@ -76,7 +75,7 @@ const set = (path: string, data: string, version: number): CheckedOperation => (
   call: (client) => client.setData(path, data, version).then((stat) => ({ ...DONE, version: stat.version })),
 })
 
-/** A write that first checks the version: two steps of the client are one of the model. */
+/** A multi that checks the version and then sets the data. The model sees it as one conditional set. */
 const checkedSet = (path: string, data: string, version: number): CheckedOperation => ({
   input: { f: 'set', path, data, version },
   call: (client) =>
@@ -128,10 +127,10 @@ export interface OpenOperation {
 }
 
 /**
- * Lets the client do the operation, and records the answer.
+ * Runs the operation with the client, and records the answer.
  *
- * @param stillOpen - removes the operation from those that wait, and says whether the asking client is
- * still alive.
+ * @param stillOpen - removes the operation from the pending ones, and returns whether its client is still
+ * alive.
  */
 export async function perform(
   { input, call }: CheckedOperation,
@@ -170,7 +169,7 @@ export async function perform(
   subtree.learn(input, told)
 }
 
-/** The operation may have happened, or may happen yet. */
+/** Records that the operation's outcome is unknown: it may have happened, or may still happen. */
 export function endUnknown(
   { op, input, subtree }: OpenOperation,
   history: HistoryRecorder,

@@ -5,11 +5,12 @@ import type { ZnodeSession } from './znode-session.ts'
 const ROOT = '/ephemerals'
 
 /**
- * Checks ephemerals as clients see them (EphemeralOwner): after a client was told that its session is over,
- * no client finds any of its znodes. Before that they are there. All clients of a run share this object.
+ * Checks ephemeral znodes as clients see them (EphemeralOwner). They exist during their session. After its
+ * client has learned that the session has ended, no client finds them. All clients of a run share this
+ * object.
  */
 export class Ephemerals {
-  /** Sessions whose clients know that they are over. */
+  /** Sessions that their clients know to have ended. */
   readonly #ended = new Set<bigint>()
   #count = 0
 
@@ -56,7 +57,7 @@ export class Ephemerals {
   }
 }
 
-/** Sessions that own ephemerals of these clients which are still there. */
+/** The sessions that still own an ephemeral znode created by these clients. */
 export function ephemeralsOf(tree: ZnodeTree): readonly bigint[] {
   return [...tree.nodes]
     .filter(([path]) => path.startsWith(`${ROOT}/`))

@@ -12,11 +12,13 @@ const ZNODES = 3
 const BETWEEN_MS = 30
 const TEXT = new TextDecoder()
 
-/** How the readings of a whole run ended. */
+/** Counts the outcomes of all reads of the configuration in a run. */
 export interface ReadyCounts {
   /** The watch had not fired when the last value came, so the values were used. */
   used: number
-  /** The watch had fired, so the values were thrown away. `torn` of them were not of one generation. */
+  /**
+   * The watch had fired, so the values were discarded. `torn` counts those that mixed several generations.
+   */
   warned: number
   torn: number
   /** No configuration was ready, or the connection broke. */
@@ -26,10 +28,10 @@ export interface ReadyCounts {
 export const noReadings = (): ReadyCounts => ({ used: 0, warned: 0, torn: 0, nothing: 0 })
 
 /**
- * The only writer of a configuration of several znodes (ZooKeeper §2.3). It deletes `ready`, writes all
- * znodes without waiting, and creates `ready` again. Each incarnation of the writer has znodes of its own,
- * which `ready` names: requests of a writer that has crashed may still be carried out, and nothing would
- * order them before those of the next incarnation.
+ * The only writer of a configuration that spans several znodes (ZooKeeper §2.3). It deletes `ready`, writes
+ * all znodes without waiting, and creates `ready` again. Each incarnation of the writer uses its own znodes,
+ * which `ready` names. The reason: a crashed writer's requests may still be executed, even after those of the
+ * next incarnation.
  */
 export class ReadyWriter {
   readonly #session: ZnodeSession
@@ -92,7 +94,7 @@ export async function readConfiguration(session: ZnodeSession, rng: Rng, counts:
   }
   const ready = await textOf(session, (client) => client.getData(READY, { watch }))
   if (ready === null) {
-    // It is not there. The watch tells when it is created.
+    // `ready` does not exist. The watch fires when it is created.
     await session.attempt((client) => client.exists(READY, { watch }))
     counts.nothing++
     return

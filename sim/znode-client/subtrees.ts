@@ -2,8 +2,8 @@ import type { ZnodeInput, ZnodeOutput } from '../checker/operations.ts'
 import type { Rng } from '../kernel/rng.ts'
 
 /**
- * The checker's search takes longer with every operation, and far longer with those of unknown outcome: so a
- * subtree is replaced after this many, from, to.
+ * Range of the number of operations after which a subtree is replaced. The checker's search gets slower with
+ * every operation, especially with those of unknown outcome.
  */
 const OPERATIONS_MAX = [40, 160] as const
 const UNKNOWN_MAX = 4
@@ -29,7 +29,8 @@ export class Subtree {
   }
 
   pick(rng: Rng): string {
-    // Every request for a child without a parent fails in the same way, so few of them are drawn.
+    // While the root is missing, all requests for its children fail in the same way. So prefer the root
+    // itself.
     if (!this.#versions.has(this.root) && rng.chance(0.5)) return this.root
     return rng.pick([...this.#fixed, ...this.#fixed, ...this.#sequential])
   }

@@ -13,11 +13,13 @@ interface ZnodeSessionOptions {
   readonly renewExpired: boolean
   /** One observer for each incarnation of a client. */
   readonly observer: SessionObserver
-  /** Called when the client was told that this session is over, so that its ephemerals are gone. */
+  /**
+   * Called when the client learns that this session has ended, which means that its ephemerals are deleted.
+   */
   readonly onEnded: (session: bigint) => void
 }
 
-/** The result of a request, and the number of its reply. */
+/** The result of a request, and its xid. */
 export interface Asked<Result> {
   readonly xid: number
   readonly result: Promise<Result>
@@ -67,12 +69,12 @@ export class ZnodeSession {
     return `${this.name}/${this.#sessions}`
   }
 
-  /** Sends exactly one request: replies are matched with requests by counting. */
+  /** `call` must send exactly one request, because replies are matched with requests by counting. */
   ask<Result>(call: (client: CoordinatorClient) => Promise<Result>): Asked<Result> {
     return { xid: ++this.#xid, result: call(this.#client) }
   }
 
-  /** Sends a request that is in no history. Errors of the operation are returned as values. */
+  /** Sends a request that is not recorded in the history. Errors of the operation are returned as values. */
   async attempt<Result>(
     call: (client: CoordinatorClient) => Promise<Result>,
   ): Promise<{ readonly value: Result; readonly error: null } | { readonly error: CoordinatorError }> {
@@ -91,17 +93,14 @@ export class ZnodeSession {
     return new Promise((resolve) => this.incarnation.timers.after(ms, () => resolve()))
   }
 
-  /**
-   * Ends the session in good order if a member can be reached. Requests that are still under way may never be
-   * answered.
-   */
+  /** Closes the session gracefully if a member is reachable. Pending requests may never be answered. */
   close(): Promise<void> {
     this.#closed = true
     const id = this.#id
     const { xid, result } = this.ask((client) => client.close())
     return result.then(() => {
-      // The member refuses where another connection of this client was given the session meanwhile. Then the
-      // session ends by its timeout.
+      // The member refuses the close if the session has meanwhile moved to another connection. The session
+      // then expires by its timeout.
       if (this.observer.takeReply(xid)?.err === 0) this.#options.onEnded(id)
     })
   }

@@ -34,7 +34,7 @@ interface ZnodeWorkloadOptions extends SimSite {
   /** Names of coordinators' processes. */
   readonly coordinators: readonly string[]
   readonly sessionTimeoutMs: number
-  /** Pause between two things that a client does: from, to. */
+  /** Range of the pause between two actions of a client. */
   readonly thinkMs: readonly [number, number]
   /** True: this client writes the configuration that the others read. */
   readonly writesConfiguration: boolean
@@ -43,12 +43,12 @@ interface ZnodeWorkloadOptions extends SimSite {
 
 const BURST_MAX = 6
 const READER_SHARE = 0.4
-/** A client may be silent for this share of its session timeout: from, to. */
+/** Range of the time for which a client may be silent, as a multiple of its session timeout. */
 const SILENCE = [0.5, 2] as const
 
 /**
- * A client of the znode tree. It draws what it does by its rng, lets the real client do it, and records the
- * answers.
+ * The workload of one client of the znode tree. It draws random operations, runs them with the real client,
+ * and records the answers.
  */
 export class ZnodeWorkload {
   readonly #options: ZnodeWorkloadOptions
@@ -57,8 +57,8 @@ export class ZnodeWorkload {
   #session: ZnodeSession | null = null
   #writer: ReadyWriter | null = null
   /**
-   * True: it reads and hardly writes, so that none of its requests waits behind a write that a leader without
-   * followers cannot commit.
+   * If true, the client rarely writes. Its reads then do not queue behind a write that an isolated leader
+   * cannot commit.
    */
   #isReader = false
   #finishing = false
@@ -85,13 +85,13 @@ export class ZnodeWorkload {
     })
   }
 
-  /** Begins nothing new, and ends any silence. */
+  /** Starts no new actions, and reconnects the client if it is silent. */
   finish(): void {
     this.#finishing = true
     this.#session?.cable.speak()
   }
 
-  /** Number of things under way. */
+  /** Number of actions in progress. */
   get open(): number {
     return this.#busy
   }
@@ -104,8 +104,8 @@ export class ZnodeWorkload {
   }
 
   /**
-   * Reads with the present session at a state that is not older than now, and repeats that until it succeeds.
-   * A session that was lost is renewed by then.
+   * The final check: does an up-to-date read with the current session, and retries until it succeeds. A lost
+   * session has been replaced by then.
    */
   readAtLast(done: () => void): void {
     const { process } = this.#options
@@ -155,7 +155,7 @@ export class ZnodeWorkload {
     this.#begin((session) => this.#doSomething(session)).then(() => this.#think())
   }
 
-  /** Does one thing, from its first request to its last answer. An error is a violation or a bug. */
+  /** Runs one action, from its first request to its last answer. An exception is a violation or a bug. */
   async #begin(thing: (session: ZnodeSession) => Promise<unknown>): Promise<void> {
     const session = this.#session
     if (session === null) return
@@ -219,7 +219,7 @@ export class ZnodeWorkload {
     return readConfiguration(session, this.#rng, this.#options.run.readings)
   }
 
-  /** Goes to another member, perhaps with requests under way. */
+  /** Reconnects to another member, perhaps with requests in flight. */
   async #move(session: ZnodeSession): Promise<void> {
     const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
     await session.pass(underWay === null ? 0 : this.#rng.scale(1, 20))
@@ -232,7 +232,7 @@ export class ZnodeWorkload {
     return this.#perform(session, this.#rng.chance(0.2) ? sync() : drawRead(this.#rng, present))
   }
 
-  /** Is silent until the session is over, or nearly. */
+  /** Stays silent until the session has expired, or nearly so. */
   async #beSilent(session: ZnodeSession): Promise<void> {
     session.cable.silence()
     const [least, most] = SILENCE
@@ -242,7 +242,7 @@ export class ZnodeWorkload {
     await this.#perform(session, this.#draw())
   }
 
-  /** Closes the session in good order, perhaps with requests under way, and opens another one. */
+  /** Closes the session gracefully, perhaps with requests in flight, and opens a new one. */
   async #close(session: ZnodeSession): Promise<void> {
     const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
     await Promise.all([session.close(), underWay])
