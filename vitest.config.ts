@@ -3,14 +3,17 @@ import { dirname, join, relative, resolve } from 'node:path'
 import { defineConfig, type Plugin } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/** Where `.ci/run` wants the machine-readable result; everyone else gets the readable one alone. */
+/**
+ * The path at which `.ci/run` expects a machine-readable report. If it is unset, only the usual output is
+ * printed.
+ */
 const report = process.env['CATENARY_TEST_REPORT']
 
 const TIMED = [
   ...['kills*', 'coordinator*', 'apache-zookeeper'].map((name) => `test/cluster/${name}.test.ts`),
   'test/load/run-load.test.ts',
 ]
-/** Tests that only compute. They read no real clock, so no load of the machine changes their result. */
+/** Tests that only compute. They read no real clock, so the machine's load cannot change their result. */
 const VIRTUAL = [
   ...[
     'chain',
@@ -66,11 +69,11 @@ const LONGER = [
 ]
 const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []
 
-// Node.js reads all certificates of this file when it starts, which doubles the time of a short command. Only
-// the long tests reach other machines, so the processes that the others start need none of them.
+// Node.js loads all certificates of this file at startup, which doubles the time of a short command. Only the
+// long tests connect to other machines, so the other tests do not need the certificates.
 if (process.env['CATENARY_TEST_LONG'] === undefined) delete process.env['NODE_EXTRA_CA_CERTS']
 
-/** Files that take long, and look short. */
+/** Test files that are small but take a long time. */
 const LONG = new RegExp(
   `test/(${[
     'mutants',
@@ -83,7 +86,7 @@ const LONG = new RegExp(
   ].join('|')})`,
 )
 
-/** One that began last would leave the other core idle. */
+/** Runs the longest files first. A long file that began last would leave the other core idle. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
@@ -95,8 +98,8 @@ class LongestFirst extends BaseSequencer {
 const DIST = join(import.meta.dirname, 'dist')
 
 /**
- * Lets the tests import the built modules instead of their sources. Vitest turns each use of an import in a
- * source into the call of a getter, which slows simulations down. Only scripts that build first turn this on.
+ * Makes the tests import the built modules instead of their sources. In a source file, Vitest turns each use
+ * of an import into a getter call, which slows simulations down. Only scripts that build first turn this on.
  */
 const builtModules: Plugin = {
   name: 'built-modules',
@@ -115,7 +118,7 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     pool: 'forks',
     setupFiles: ['test/support/equal-bytes.ts'],
-    // These limits only end what hangs. They are generous, because the machine may be busy with other things.
+    // These timeouts only catch tests that hang. They are generous, because the machine may be busy.
     testTimeout: 300_000,
     hookTimeout: 60_000,
     expect: { poll: { timeout: 60_000 } },
@@ -123,7 +126,7 @@ export default defineConfig({
     reporters: report ? ['default', ['json', { outputFile: report }]] : ['default'],
     projects: [
       {
-        // scripts/run-tests.mjs runs these beside all others. They get little of a busy processor there.
+        // scripts/run-tests.mjs runs these tests beside all others, at a low CPU priority.
         extends: true,
         test: {
           name: 'virtual',
@@ -131,7 +134,7 @@ export default defineConfig({
           exclude: skipped,
           isolate: false,
           maxWorkers: 2,
-          // Simulations make much garbage. Threads that help to collect it cost more than they save.
+          // Simulations create much garbage. Parallel garbage collection costs more than it saves here.
           execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
           sequence: { groupOrder: 0 },
           testTimeout: 900_000,
@@ -139,7 +142,7 @@ export default defineConfig({
         },
       },
       {
-        // These files leave nothing behind, so they share a process and the modules in it.
+        // These files leave no global state behind, so they share a process and its loaded modules.
         extends: true,
         test: {
           name: 'parts',
@@ -151,7 +154,7 @@ export default defineConfig({
         },
       },
       {
-        // Real processes, which mostly wait for each other: after everything else, three files at a time.
+        // Tests with real processes, which mostly wait for each other. They run late, three files at a time.
         extends: true,
         test: {
           name: 'cluster',
@@ -163,7 +166,8 @@ export default defineConfig({
         },
       },
       {
-        // They measure how long something stood still. Load of the same priority would look like a fault.
+        // These tests measure how long the cluster stalls. Other load at the same priority would look like a
+        // fault.
         extends: true,
         test: {
           name: 'timed',

@@ -6,9 +6,9 @@ import { existsSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { filesBelow, readArguments, SOURCE_FOLDERS } from './source-files.mjs'
 
-/** The last file that the compiler writes. Its time stands for the time of the whole build. */
+/** The last file that the compiler writes. Its modification time is taken as the time of the build. */
 const STAMP = 'dist/.tsbuildinfo'
-/** Folders with programs that only those who work on this project run. */
+/** Folders with programs that only this project's developers run. */
 const TOOL_FOLDERS = ['test/bench', 'test/fuzz', 'test/mutants']
 const PAGE_SOURCE = 'learn/page/index.html'
 const PAGES = ['page', 'student-page'].map((name) => `dist/${name}/index.html`)
@@ -35,7 +35,8 @@ function whyBuild() {
 }
 
 /**
- * Sets the stamp's time itself: the compiler keeps it if nothing changed, and renews it even after errors.
+ * Builds, and sets the stamp's time explicitly. The compiler does not touch the stamp if nothing changed, and
+ * updates it even after errors.
  */
 function build() {
   const { status, error } = spawnSync('npm', ['run', '--silent', 'build'], {

@@ -1,5 +1,6 @@
-// Checks that the table of invariants, the page that argues for them, the code that asserts them and the
-// tests that name them agree. Usage: node scripts/check-invariants.mjs [--root <folder>]
+// Checks that four things agree: the table of invariants, their documentation page, the code that asserts
+// them, and the tests that name them.
+// Usage: node scripts/check-invariants.mjs [--root <folder>]
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,7 +22,7 @@ if (table !== null) {
 }
 report({ name: 'invariants', checked: `${table?.size ?? 0} names`, offences })
 
-/** Name -> statement and line, from the literal that the table is. */
+/** Reads the `INVARIANTS` object literal. Returns the statement and the line of each invariant, by name. */
 function readTable() {
   if (!existsSync(join(root, TABLE)))
     return missing(TABLE, 'there is no such file; it exports the table INVARIANTS')
@@ -29,7 +30,7 @@ function readTable() {
   let literal
   visit({
     VariableDeclarator({ id, init }) {
-      if (id.name === 'INVARIANTS') literal = init?.expression ?? init // this drops its `as const`
+      if (id.name === 'INVARIANTS') literal = init?.expression ?? init // unwraps the `as const`
     },
   })
   if (literal?.type !== 'ObjectExpression') return missing(TABLE, 'found no `INVARIANTS = {`')
@@ -45,7 +46,7 @@ function readTable() {
   return entries
 }
 
-/** The value of a string, or of several that are put together with `+`; null for anything else. */
+/** The value of a string literal, or of several that are joined with `+`. Null for anything else. */
 function textOf({ type, value, left, right }) {
   if (type === 'Literal' && typeof value === 'string') return value
   if (type !== 'BinaryExpression') return null
@@ -105,7 +106,9 @@ function readSections(markdown) {
   return sections
 }
 
-/** A paragraph as the table would write it: no Markdown marks, no capital, no full stop, no label. */
+/**
+ * Normalizes a paragraph to the table's style: no Markdown, no initial capital, no full stop and no label.
+ */
 function normalized(text) {
   const plain = text
     .replace(/^>\s*/, '')
@@ -116,7 +119,7 @@ function normalized(text) {
   return oneLine.charAt(0).toLowerCase() + oneLine.slice(1)
 }
 
-/** Some code must contain the name as a string, as in `invariant('Name', ...)`. A comment asserts nothing. */
+/** Checks that some code has each name as a string, as in `invariant('Name', ...)`. Comments do not count. */
 function checkAsserted(invariants) {
   const said = new Set()
   for (const folder of SOURCE_FOLDERS) {

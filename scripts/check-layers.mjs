@@ -1,5 +1,5 @@
-// Keeps the code in the shape that docs/ARCHITECTURE.md draws: imports point one way, cores are pure, and a
-// file is named for one concept. It also points out long files and functions.
+// Checks the structure that docs/ARCHITECTURE.md describes: imports point one way, cores are pure, and each
+// file is named for one concept. It also reports long files and functions.
 // Usage: node scripts/check-layers.mjs [--root <folder>]
 
 import { posix } from 'node:path'
@@ -7,7 +7,7 @@ import { impureWords } from './purity.mjs'
 import { filesBelow, readArguments, readSource, report } from './source-files.mjs'
 import { importsOf, syntaxOf } from './syntax.mjs'
 
-/** The folders of `coordinator/` that make a process of its cores. They are a layer of their own. */
+/** The folders of `coordinator/` that wrap its pure cores in a process. They form a separate layer. */
 const COORDINATOR_PROCESS = ['coordinator/process', 'coordinator/manager-process', 'coordinator/zookeeper']
 
 const CORE_LAYERS = ['protocol', 'chain', 'coordinator']
@@ -59,8 +59,8 @@ const CORES = [
 ]
 
 /**
- * Folders of code that also runs in virtual time. Promises are allowed; clocks, random numbers, timers and
- * Node are not. The same holds for what they import: those parts of the runtime get all this through ports.
+ * Folders of code that also runs in virtual time. It may use promises, but no clocks, random numbers, timers
+ * or Node.js modules; it gets those through ports. The same applies to everything that it imports.
  */
 const PORTABLE = [
   'sim/client',
@@ -89,14 +89,17 @@ const PORTABLE = [
  */
 const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
 
-/** The only files of that code that use Node. None takes a clock, a socket or random numbers from it. */
+/**
+ * The only files of the portable code that may use Node.js. None uses it for a clock, a socket or random
+ * numbers.
+ */
 const USES_NODE = {
   'redis/sha1.ts': ['node:crypto'],
   'redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
   'sim/redis/settle-promises.ts': ['process'],
 }
 
-/** Packages that compute and do nothing else, and the only folder that may use them. Null: any. */
+/** Packages without side effects, each with the only folder that may use it. Null means any folder. */
 const PURE_PACKAGES = { msgpackr: 'protocol', valibot: null }
 
 /** Folders where `process` may be a simulated one. */
@@ -129,8 +132,8 @@ for (const [source, reachedFrom] of sourcesReachedFrom(PORTABLE_IN_NODE))
 report({ name: 'layers', checked: `${sources.size} files`, offences })
 
 /**
- * Reads and parses every file with code. Files at the top, such as vitest.config.ts, belong to no layer,
- * and `docs` holds examples, not code that runs.
+ * Reads and parses every source file. Top-level files, such as vitest.config.ts, are skipped because they
+ * belong to no layer, and `docs` because it holds only examples.
  */
 function readSources() {
   const paths = filesBelow({ root, matches: CODE }).filter(
@@ -146,7 +149,7 @@ function readSources() {
   )
 }
 
-/** The path that a relative specifier names, from the root; `null` for a package. */
+/** Resolves a relative import to a path from the root. Returns `null` for a package. */
 function resolve(from, specifier) {
   return specifier.startsWith('.') ? posix.join(posix.dirname(from), specifier) : null
 }
@@ -208,9 +211,7 @@ function layerOf(path) {
   return homeOf(path, COORDINATOR_PROCESS) === null ? path.split('/')[0] : 'coordinator/process'
 }
 
-/**
- * Finds the files of these folders and all that they import at run time, each with the file that leads there.
- */
+/** Finds the files of these folders and all their run-time imports, each with the file that imports it. */
 function sourcesReachedFrom(folders) {
   const reached = new Map()
   const queue = [...sources.values()]

@@ -1,4 +1,5 @@
-// Keeps walks through the code alive: a file must still define the name by which a page links to it.
+// Checks the documentation's links into the code: the linked file must still define the name in the link's
+// text.
 // Usage: node scripts/check-named-code.mjs [--root <folder>]
 
 import { existsSync } from 'node:fs'

@@ -2,7 +2,7 @@
 # Installs the servers, clients and browser of other projects that the tests talk to, from Debian's packages.
 set -euo pipefail
 
-# A line is how to see that it is there, and the package that brings it: a command, a file, or a module of python.
+# Each line has what to look for (a command, a file or a Python module), and the package that provides it.
 PEERS=(
   command:nats-server:nats-server
   command:etcd:etcd-server
@@ -117,7 +117,7 @@ if [ "$(id -u)" -ne 0 ]; then as_root=(sudo); fi
 export DEBIAN_FRONTEND=noninteractive
 echo 'running: apt-get update'
 "${as_root[@]}" apt-get update -qq
-# A server that starts by itself would take the port that someone else expects; tests and comparison start their own.
+# Keep the packages from starting their servers, which would occupy ports. The tests start their own.
 policy=/usr/sbin/policy-rc.d
 if [ ! -e "$policy" ]; then
   trap '"${as_root[@]}" rm -f "$policy"' EXIT
@@ -132,7 +132,7 @@ for package in "${missing[@]}"; do
     etcd-server) service=etcd ;;
     *) continue ;;
   esac
-  # Not where there is no systemd (a container): nothing starts at boot there.
+  # Skip this without systemd, as in a container, because nothing starts at boot there.
   "${as_root[@]}" systemctl disable "$service" >/dev/null 2>&1 || true
 done
 echo "installed: ${missing[*]}"

@@ -40,7 +40,7 @@ ENTRY = ROOT / "dist" / "cli" / "main.js"
 NODE = shutil.which("node") or "node"
 MEMBERS = 3
 READY_SECONDS = 20
-# What kazoo's own cluster gives its servers: the password of `super` is `test`.
+# The same digest as in kazoo's own test cluster: the password of `super` is `test`.
 SUPER_DIGEST = "super:D/InIHSb7yEEbrWz8b9l71RjZJU="
 
 # The start of a test's name (`file::class::test`), and why it may fail.
@@ -146,14 +146,14 @@ class Cluster:
 
 
 def flags():
-    """What only newer builds know."""
+    """Returns the flags that only newer builds support, if this build has them."""
     known = subprocess.run([NODE, str(ENTRY), "coordinator", "--help"], capture_output=True, text=True).stdout
     given = {"--super-digest": SUPER_DIGEST, "--four-letter-words": "*"}
     return [word for flag, value in given.items() if flag in known for word in (flag, value)]
 
 
 class Limit:
-    """Ends a test that hangs, and collects what came of each."""
+    """Ends a test that hangs, and records the outcome of each test."""
 
     def __init__(self, seconds):
         self._seconds = seconds

@@ -137,7 +137,10 @@ function computed(node, constants) {
   return { '*': left * right, '**': left ** right }[node.operator] ?? Number.NaN
 }
 
-/** Writes a value in the largest unit that divides it. The name tells a size from a time and a count. */
+/**
+ * Formats a value in the largest unit that divides it. The name tells whether it is a size, a time or a
+ * count.
+ */
 function textOf(name, value) {
   const units = UNITS.find(([pattern]) => pattern.test(name))?.[1] ?? { '': 1 }
   const [unit, size] = Object.entries(units).find(([, size]) => value % size === 0)

@@ -4,14 +4,14 @@ const ASYNC = 'a core is one synchronous step; it puts effects into its outbox'
 const WORLD = 'a core knows nothing of the process that runs it'
 const RANDOM = 'a core draws from the Rng that it was given'
 
-/** What tells Node's `process` from a simulated one, or from the client of a history. */
+/** Properties that identify Node's `process`, as opposed to a simulated process or a client in a history. */
 const OF_NODE = new Set(
   'argv cpuUsage cwd emit env execPath exit exitCode hrtime kill memoryUsage nextTick off on once pid platform ppid stderr stdin stdout uptime version versions'.split(
     ' ',
   ),
 )
 
-/** Names that a core may not speak, and what to do instead. */
+/** Identifiers that a core may not use, and what to do instead. */
 const IMPURE = new Map([
   ['Date', CLOCK],
   ['performance', CLOCK],
@@ -32,10 +32,10 @@ const IMPURE = new Map([
 ])
 
 /**
- * Uses of the clock, rng, timers, promises or process. Members (`stats.process`) and keys (`{ process: 1 }`)
- * that happen to bear such a name are not uses.
+ * Finds uses of the clock, random numbers, timers, promises or `process`. Members (`stats.process`) and keys
+ * (`{ process: 1 }`) with such a name do not count.
  * @param {import('./syntax.mjs').Syntax} syntax
- * @param {{ promises: boolean, processes: boolean }} allowed - `processes`: own things may be named so
+ * @param {{ promises: boolean, processes: boolean }} allowed - `processes`: allow variables named `process`
  * @returns {{ line: number, name: string, what: string }[]}
  */
 export function impureWords({ visit, lineOf }, allowed) {

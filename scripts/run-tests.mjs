@@ -1,6 +1,7 @@
-// Runs all tests with two processes of vitest at once. One runs the projects that depend on real time. The
-// other runs the project `virtual` at a low priority, so it gets the processor while the first one waits.
-// With arguments, it runs one vitest with these. Usage: node scripts/run-tests.mjs [arguments of vitest run]
+// Runs all tests in two parallel vitest processes. The first runs the projects that depend on real time. The
+// second runs the project `virtual` at a low priority, so it uses the CPU while the first waits. With
+// arguments, it runs a single vitest with those arguments.
+// Usage: node scripts/run-tests.mjs [arguments of vitest run]
 
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,7 +9,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const VITEST = [process.execPath, join(import.meta.dirname, '../node_modules/vitest/vitest.mjs'), 'run']
-/** Linux gives such a process a third of a normal share. With less, it would starve on a busy machine. */
+/**
+ * At this niceness, Linux gives a process a third of a normal CPU share. With less, it would starve on a busy
+ * machine.
+ */
 const NICENESS = '5'
 
 const running = []
@@ -25,7 +29,7 @@ async function runBoth() {
   const reports = ['real.json', 'virtual.json'].map((name) => join(folder, name))
   const [real, virtual] = await Promise.all([
     run([...VITEST, '--project=!virtual'], { report: reports[0] }),
-    // Both would write the one file in which vitest remembers how long tests took.
+    // `--no-cache`, because both processes would write vitest's one file of test durations.
     run(['nice', '-n', NICENESS, ...VITEST, '--project=virtual', '--no-cache'], {
       report: reports[1],
       holdsOutput: true,
@@ -40,7 +44,7 @@ async function runBoth() {
   return real.status || virtual.status
 }
 
-/** Makes one JSON report of vitest out of two. Its counts are the fields whose names begin with `num`. */
+/** Merges two JSON reports of vitest. The counts are the fields whose names begin with `num`. */
 function joinReports([one, other]) {
   const counts = Object.keys(one).filter((name) => name.startsWith('num'))
   return {
@@ -55,7 +59,10 @@ function verdictOf({ status }) {
   return status === 0 ? 'passed' : 'FAILED (see above)'
 }
 
-/** Runs a program to its end. `holdsOutput` returns its output, so that it does not mix with another one. */
+/**
+ * Runs a program until it exits. With `holdsOutput`, its output is buffered and returned, so that it does not
+ * mix with another program's.
+ */
 function run([program, ...words], { report = process.env.CATENARY_TEST_REPORT, holdsOutput = false } = {}) {
   const child = spawn(program, words, {
     env: { ...process.env, CATENARY_TEST_REPORT: report },

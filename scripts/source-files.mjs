@@ -23,8 +23,8 @@ export const SOURCE_FOLDERS = [
 const SKIPPED = new Set(['node_modules', 'dist', 'coverage'])
 
 /**
- * Reads `--root <folder>`, the checkout to look at, and the folders or files in it that are named.
- * Default: the checkout that holds these scripts, and no names.
+ * Parses the command line: `--root <folder>`, the checkout to check, and optional names of folders or files
+ * in it. The default root is the checkout that holds these scripts.
  */
 export function readArguments() {
   const { values, positionals } = parseArgs({

@@ -22,11 +22,13 @@ function readReport(path) {
   try {
     return JSON.parse(readFileSync(path, 'utf8'))
   } catch {
-    return null // vitest was stopped while it wrote
+    return null // vitest was stopped while it wrote the report
   }
 }
 
-/** A run that did not end well counts at least one failure, whatever became of its report. */
+/**
+ * Counts the results. A run with a non-zero exit status has at least one failure, whatever its report says.
+ */
 function count(report) {
   if (report === null) {
     return {
