@@ -213,7 +213,7 @@ export class RaftObserver {
   }
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
-    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry before the wipe
+    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry
     const view = this.#view.coordinators.find((one) => one.name === voter)
     const member = view?.raft ?? this.#seen.get(voter)?.raft
     return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)

@@ -86,7 +86,7 @@ function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
       write: ahead,
       after: ahead,
       voteWrite: ahead,
-      grants: (grants) => (grants instanceof Set ? [...grants].sort() : grants), // their order does not matter
+      grants: (grants) => (grants instanceof Set ? [...grants].sort() : grants), // order is irrelevant
     },
     open: (value) => {
       if (value instanceof RaftLog)
