@@ -427,7 +427,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
       replaceStore(this.store, payload, meta)
       this.flushStore()
     },
-    touched: () => {}, // not needed: the server flushes after every step's iteration
+    touched: () => {}, // the server flushes by itself after each iteration
     failed: (error) => {
       throw error
     },
