@@ -1,7 +1,8 @@
 /**
- * Strong reads without a lease (ARCHITECTURE §6). The paper assumes that a replica always knows whether
- * it is still a member. A barrier takes the place of the version query. It travels from the head to the tail
- * like a write, so its answer proves that every member was still in this epoch after the reads began.
+ * Strong reads without a lease (ARCHITECTURE §6). The paper assumes that a replica always knows whether it is
+ * still a member. Without a lease it does not know, so it sends a *barrier* instead of a version query. A
+ * barrier travels from the head to the tail like a write, and the tail replies with its commit point. The
+ * reply proves that every member was still in this epoch after the reads began.
  */
 
 import type { ChainMessage } from '../protocol/chain-messages.ts'
@@ -11,10 +12,10 @@ import type { Outbox } from './events.ts'
 import { answerQuery, beginQuery } from './read-path.ts'
 import { isHead, isLeaseValid, isTail, type Replica, selfMember } from './state.ts'
 
-/** Whether the next query must be a barrier. */
+/** Whether the waiting reads need a barrier instead of a version query. */
 export const needsBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
 
-/** Sends a barrier to the head for the reads that wait. */
+/** Sends one barrier to the head for all waiting reads. */
 export function sendBarrier(replica: Replica, out: Outbox): void {
   const { config, counters, self } = replica
   const query = beginQuery(replica, 'barrier')
@@ -29,8 +30,8 @@ export function sendBarrier(replica: Replica, out: Outbox): void {
 }
 
 /**
- * The head takes a barrier from any replica that asks. The others take it only from their predecessor, behind
- * its entries.
+ * Handles a barrier. The head accepts it from any replica. Other members accept it only from their
+ * predecessor, so that it stays in order with the entries.
  */
 export function onBarrier(
   replica: Replica,
@@ -44,12 +45,13 @@ export function onBarrier(
 }
 
 /**
- * Moves a barrier on: the head starts it, each member passes it on behind the entries it has sent, and the
- * tail answers.
+ * Moves a barrier one step down the chain. A serving tail replies to the replica that sent it. Any other
+ * member queues it for `passBarriers`.
  */
 function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Outbox): void {
   if (replica.config === null || selfMember(replica) === null) return
-  // A tail that still waits for its handoff answers right after it (see `answerHeldBarriers`).
+  // Queue the barrier unless this is a serving tail. A new tail replies after its handoff (see
+  // `answerHeldBarriers`).
   if (!isTail(replica) || !replica.serving) {
     replica.barriers.set(origin, query)
     return
@@ -60,7 +62,10 @@ function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Out
   out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query, commit })
 }
 
-/** Passes barriers on behind this iteration's entries. Only the order of the link makes them barriers. */
+/**
+ * Sends the queued barriers to the successor. Call it after sending this iteration's entries: a barrier must
+ * not overtake them.
+ */
 export function passBarriers(replica: Replica, out: Outbox): void {
   if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return
   for (const [origin, query] of replica.barriers) {

@@ -1,9 +1,10 @@
 /**
- * How a dirty entry becomes clean (CRAQ §2.3). The tail commits it. The others learn that from acks, or from
- * the answer to a version query, which makes up for a lost ack (CRAQ §4.2).
+ * How a dirty entry becomes clean (CRAQ §2.3). The tail commits it. The other replicas learn the commit from
+ * an ack, or from the reply to a version query, which also replaces a lost ack (CRAQ §4.2).
  *
  * Departs: the tail does not commit an entry when it arrives, but when it is durable at every member. All
- * members write to their disks at the same time, and each append says how far those above have come.
+ * members write to their disks in parallel, and each `append` reports how far the upstream members' logs are
+ * durable.
  */
 
 import { type Entry, resultBytes } from '../protocol/entry.ts'
@@ -12,27 +13,33 @@ import { invariant } from '../protocol/invariants.ts'
 import type { Outbox, ReplicaEvent } from './events.ts'
 import { chainDurableOf, isHead, isTail, type Replica } from './state.ts'
 
-/** Takes an entry that follows the last one into the log. It is dirty until it commits. */
+/**
+ * Appends the next entry to the log, and starts writing it to the disk. The entry is dirty until it commits.
+ */
 export function takeEntry(replica: Replica, entry: Entry, out: Outbox): void {
   replica.log.push(entry, replica.nowMs)
   out.persist({ type: 'entry', entry })
   replica.hooks.onEntry(replica, entry, out)
 }
 
-/** Notes how much of the log is on the disk. @returns whether the report is about the log as it is now. */
+/**
+ * Records how much of the log is durable. @returns false if the event is outdated, because the log has been
+ * truncated or reset since.
+ */
 export function learnDurable(
   replica: Replica,
   { position, rewrites }: Extract<ReplicaEvent, { type: 'durable' }>,
 ): boolean {
-  // The record of the truncation, and what followed it, will be reported too.
+  // Ignore a sync from before the last truncation or reset. A later `durable` event will cover the log as it
+  // is now.
   if (rewrites < replica.rewrites) return false
   replica.walDurable = asSeq(Math.max(replica.walDurable, Math.min(position.seq, replica.log.last)))
   return true
 }
 
 /**
- * Commits, at the tail, what is durable at every member. A new tail does this before it answers anything, and
- * so commits all that the dead tail can have committed.
+ * At the tail, commits the entries that are durable at every member. A new tail does this before it answers
+ * anything, so it commits every entry that the old tail may have committed.
  */
 export function recommit(replica: Replica, out: Outbox): void {
   if (!replica.serving || !isTail(replica)) return
@@ -40,7 +47,7 @@ export function recommit(replica: Replica, out: Outbox): void {
   if (commit > replica.log.commit.seq) advanceCommit(replica, commit, out)
 }
 
-/** Takes over the commit that the tail of this epoch has told. */
+/** Advances the commit point to one that the tail of this epoch has reported. */
 export function learnCommit(replica: Replica, commit: Seq, out: Outbox): void {
   if (commit <= replica.log.commit.seq) return
   invariant(
@@ -85,7 +92,8 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
 }
 
 /**
- * Keeps the newest committed entries for a successor that lacks them, and more if an extension needs them.
+ * Drops old committed entries from memory. The newest ones are kept for a successor that may lack them, and
+ * more are kept if an extension needs them.
  */
 function forgetEntries(replica: Replica): void {
   const { log, limits, hooks } = replica

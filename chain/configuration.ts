@@ -1,6 +1,6 @@
 /**
- * Membership changes (CRAQ §5.3). The manager writes a new configuration with the next epoch when a member
- * fails, joins or leaves. It tells each replica its role, and which neighbours it links to.
+ * Membership changes (CRAQ §5.3). When a member fails, joins or leaves, the manager writes a new
+ * configuration with the next epoch. The configuration gives each replica its role and its neighbours.
  */
 import { type ChainConfig, memberOf, servingMembers } from '../protocol/chain-config.ts'
 import { asMillis, type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
@@ -15,13 +15,13 @@ import { abandonWrites } from './write-path.ts'
 
 export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): void {
   if (config.chain !== replica.chain) return
-  if (replica.config !== null && config.epoch <= replica.config.epoch) return // it is no newer than ours
+  if (replica.config !== null && config.epoch <= replica.config.epoch) return // it is not newer than ours
   const { hooks } = replica
   const previous: Previous = { config: replica.config, wasHead: isHead(replica) }
   replica.config = config
   replica.reportState = 'member'
   replica.suspects = null
-  if (!isDamaged(replica)) replica.unreadable = null // other neighbours may bring a readable copy
+  if (!isDamaged(replica)) replica.unreadable = null // a new neighbour may send a readable copy
   replica.isOvertaken = hooks.isOvertaken(replica, previous)
 
   takeRole(replica, previous, out)
@@ -29,20 +29,21 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   hooks.onConfig(replica, previous, out)
   updateLinks(replica, out)
   out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(replica)}`)
-  // Before it answers anything, a new tail commits all that the dead one can have committed.
+  // Before it answers anything, a new tail commits every entry that the old tail may have committed.
   // Rule: new-tail-shows-first
   recommit(replica, out)
   hooks.afterConfig(replica, previous, out)
 }
 
-/** Begins or ends to serve, as the new configuration says. */
+/** Starts or stops serving, according to the new configuration. */
 function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
   const member = selfMember(replica)
   if (member === null) {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
     if (replica.serving) leaveChain(replica, 'was overtaken as the head', out)
-    // A leaving member does not report `failed`: that would also say that no client caches its keys.
+    // A leaving member does not report `failed`, because the manager would then remove it while clients may
+    // still cache its keys.
     if (!member.leaving) replica.reportState = 'failed'
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)
@@ -51,35 +52,38 @@ function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
   }
   if (previous.wasHead && !isHead(replica) && replica.serving) {
     abandonWrites(replica, 'is no longer the head', out)
-    replica.upstreamDurable = replica.log.commit.seq // every member has what has committed
+    replica.upstreamDurable = replica.log.commit.seq // committed entries are durable at every member
   }
 }
 
 /**
- * Begins to serve from its own disk: as a member of the first configuration, as the last serving member that
- * has returned, or because an operator has chosen it. Nobody else can have committed anything that it lacks.
+ * Starts serving from the replica's own disk, without a handoff. This is safe only if no other replica can
+ * have committed an entry that it lacks. So it must be a member of the first configuration, the last serving
+ * member after a restart, or an operator's choice.
  */
 function beginServing(replica: Replica, out: Outbox): void {
   const { config } = replica
   if (config === null) return
   const sole = servingMembers(config).length === 1
-  // It is one of the first members and has seen no configuration yet, so nothing was committed without it.
+  // A member of the first configuration has an empty log and was never a member before. Nothing can have
+  // committed without it.
   const first = replica.log.last === 0 && replica.store.meta.memberEpoch === NO_EPOCH
   if ((!sole && !first) || replica.incoming !== null) {
     replica.reportState = 'failed'
     out.note(`is named a serving member of epoch ${config.epoch}, but was not handed off to: does not serve`)
     return
   }
-  replica.unreadable = null // an operator has chosen it as it is
+  replica.unreadable = null // an operator has accepted its data as it is
   replica.serving = true
   out.persist({ type: 'member', epoch: config.epoch })
   replica.store.setMeta({ memberEpoch: config.epoch })
 }
 
 /**
- * Waits to be marked as serving. The replica was handed off to, but it reported that in another epoch, which
- * is void now (trap 14), so it reports again. If its predecessor has returned from its disk meanwhile, it may
- * have lost what it held: then the replica must be handed off to anew.
+ * Handles a replica that serves, but that the new configuration does not mark as serving yet. Its report of
+ * the handoff was for an older epoch, and is ignored (trap 14), so it reports again. But if its predecessor
+ * has changed or restarted, the predecessor may have lost entries. Then the replica stops serving until a new
+ * handoff.
  */
 function awaitMark(replica: Replica, before: ChainConfig | null, out: Outbox): void {
   const source = sourceOf(replica)
@@ -102,8 +106,8 @@ function leaveChain(replica: Replica, reason: string, out: Outbox): void {
 }
 
 /**
- * Keeps links that join the same two incarnations. A replica that does not serve yet shakes hands anew in every
- * epoch.
+ * Updates the links for a new configuration. A link is kept if the neighbour and its incarnation are the
+ * same. A replica that does not serve yet repeats the handshake in every epoch.
  */
 function updateLinks(replica: Replica, out: Outbox): void {
   const source = sourceOf(replica)
@@ -120,7 +124,10 @@ function updateLinks(replica: Replica, out: Outbox): void {
   }
 }
 
-/** Reports a link that has stalled although both ends may be well (traps 15, 16). The manager decides. */
+/**
+ * Marks a neighbour as suspect if its link has been silent for `stallMs`, although both servers may be alive
+ * (traps 15, 16). The manager decides what to do.
+ */
 export function suspectNeighbours(replica: Replica): void {
   const { upstream, downstream, limits, nowMs } = replica
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
@@ -133,8 +140,8 @@ export function suspectNeighbours(replica: Replica): void {
 }
 
 /**
- * Stops at once: the coordinators have ended this incarnation, and another head may be writing (ARCHITECTURE
- * §4).
+ * Stops serving at once. The coordinator session has expired, so the chain may already have a new
+ * configuration without this replica (ARCHITECTURE §4).
  */
 export function onSessionLost(replica: Replica, out: Outbox): void {
   replica.alive = false
@@ -143,7 +150,9 @@ export function onSessionLost(replica: Replica, out: Outbox): void {
   retire(replica, 'lost its coordinator session', out)
 }
 
-/** Leaves the chain: nothing may be acknowledged that the disk did not take. */
+/**
+ * Leaves the chain after a disk failure, because a replica must not acknowledge entries that it cannot store.
+ */
 export function onStorageFailed(replica: Replica, reason: string, out: Outbox): void {
   replica.storageFailed = true
   replica.alive = false
@@ -157,7 +166,10 @@ function retire(replica: Replica, reason: string, out: Outbox): void {
   out.note(`${reason}: serves nothing until it is admitted again`)
 }
 
-/** Begins another incarnation: the replica leaves and joins again, even if nobody has noticed (trap 9). */
+/**
+ * Begins a new incarnation. The replica leaves the chain and must join again, even if the other members have
+ * noticed no failure (trap 9).
+ */
 export function onIncarnation(replica: Replica, incarnation: Incarnation, out: Outbox): void {
   if (replica.storageFailed || incarnation <= replica.incarnation) return
   if (replica.alive) onSessionLost(replica, out)

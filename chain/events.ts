@@ -25,34 +25,42 @@ import type {
   ServerId,
 } from '../protocol/ids.ts'
 
-/** The client that has a delegation, and its call whose reply brought it. */
+/**
+ * The holder of a delegation, which is the right to answer reads of a key from a client's cache. It names the
+ * client, and the call whose reply granted the delegation.
+ */
 export interface Holder {
   readonly client: string
   readonly call: number
 }
 
-/** A message or entry that could not be read, and the reason. */
+/** A message or entry that could not be decoded, and the reason. */
 export interface Unreadable {
-  /** Seq of the entry; 0: it was another message. */
+  /** The seq of the entry, or 0 if the error was not in an entry. */
   readonly seq: Seq
   readonly reason: string
 }
 
-/** Everything that can happen to one replica. */
+/** All events that a replica handles. */
 export type ReplicaEvent =
   /**
-   * The time, told after a batch of events has arrived and before any of them is handled. A lease that is
-   * valid at that moment covers the reads that arrived before it, however long the process is paused
-   * afterwards.
+   * Sets the replica's clocks. It comes after a batch of events has arrived, and before any of them is
+   * handled. So a lease that is valid at this time covers the reads of the batch, however long the process is
+   * paused afterwards.
    */
   | { readonly type: 'clock'; readonly nowMs: Millis; readonly wallMs: Millis }
-  /** The time for retries, heartbeats and expiry. It comes every few tens of milliseconds. */
+  /**
+   * The timer event for retries, heartbeats and expiry. It comes about every 100 ms, and less often in an
+   * idle server.
+   */
   | { readonly type: 'tick' }
   | { readonly type: 'message'; readonly from: ServerId; readonly message: ChainMessage }
   | {
       readonly type: 'write'
       readonly request: RequestId
-      /** The owner of the request, as `ownerOf` names it. A client session is of use to its owner alone. */
+      /**
+       * The user who sent the write, as `ownerOf` returns it. A client session can be used only by its owner.
+       */
       readonly owner: string
       readonly identity: RequestIdentity | null
       readonly command: WriteCommand
@@ -62,53 +70,63 @@ export type ReplicaEvent =
       readonly request: RequestId
       readonly command: ReadCommand
       readonly options: ReadOptions
-      /** The client that asks for a delegation of the only key. Absent: nobody does. */
+      /** Set if the client requests a delegation, so that it may cache the value of the read's only key. */
       readonly holder?: Holder
-      /** Set once the head has given its verdict on this read: keys that expire later may be shown. */
+      /**
+       * The head's wall clock when it checked this read's expired keys (`expiry/`). Keys that expire later
+       * may be returned.
+       */
       readonly verdictAtWallMs?: Millis | undefined
     }
-  /** A strong read that has waited may be answered from the clean store, as was found out in `epoch`. */
+  /**
+   * A strong read that has waited, and may now be answered from the clean store if the epoch is still
+   * `epoch`.
+   */
   | {
       readonly type: 'cleared-read'
       readonly request: RequestId
       readonly command: ReadCommand
       readonly options: ReadOptions
       readonly epoch: Epoch
-      /** Whether the tail has named a commit point after the read began. Absent: it has not. */
+      /** Whether the tail has reported its commit point after the read began. Default: false. */
       readonly isAsked?: boolean
       /**
-       * Whether the chain that takes over the read's slots has not written them yet (`slots/slot-reads.ts`).
+       * For slots that are moving away: whether the target chain has confirmed that it has not written them
+       * yet (`slots/slot-reads.ts`).
        */
       readonly isConfirmed: boolean
       readonly verdictAtWallMs?: Millis | undefined
     }
-  /** A client has returned a delegation. */
+  /** A client has returned a delegation, so it no longer answers reads of the key from its cache. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
   /** A client watches for changes (see `changefeed/`). */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /**
-   * Everything persisted up to this log position would survive a power cut. `rewrites` counts the `truncate`
-   * and `reset` records of this incarnation up to there. An entry may come back after a truncation, and a
-   * sync that began earlier says nothing about its second copy.
+   * The log is durable up to this position. `rewrites` is the number of `truncate` and `reset` records up to
+   * there, since the process started. It identifies outdated events: a truncated entry may be appended again,
+   * and an earlier sync does not cover the second copy.
    */
   | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
-  /** The store would survive a power cut with everything that it held when `flushStore` was called. */
+  /** The store has flushed everything that it held when `flushStore` was called. */
   | { readonly type: 'store-flushed' }
   | { readonly type: 'config'; readonly config: ChainConfig }
-  /** The server's lease now ends at this time (ARCHITECTURE §5). 0: it has none. */
+  /** The server's lease now ends at this time, or is 0 if there is no lease (ARCHITECTURE §5). */
   | { readonly type: 'lease'; readonly untilMs: Millis }
-  /** The coordinator session has expired, and this incarnation with it. */
+  /** The coordinator session has expired, which ends this incarnation. */
   | { readonly type: 'session-lost' }
-  /** A new session begins a new incarnation: the replica waits to be admitted again. */
+  /** A new coordinator session has begun a new incarnation. The replica must join the chain again. */
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
   /**
-   * The link to this server broke, so messages on the way may be lost. `unreadable`: it broke because of this
-   * unreadable entry.
+   * The link to this server broke, so messages in flight may be lost. `unreadable` is set if the cause was a
+   * message that could not be decoded.
    */
   | { readonly type: 'peer-down'; readonly server: ServerId; readonly unreadable?: Unreadable }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
   | { readonly type: 'storage-failed'; readonly reason: string }
-  /** The iteration ends: what the batch has caused is sent in one piece. */
+  /**
+   * The iteration of the event loop ends. The replica now sends the messages that its events have caused, in
+   * one batch.
+   */
   | { readonly type: 'flush' }
 
 export type ExtensionEvent = Extract<ReplicaEvent, { type: 'returned' | 'changes' | 'store-flushed' }>
@@ -152,74 +170,86 @@ export interface WaitingRead {
 
 /** A read that is about to be answered from the clean store. */
 export type Answerable = ClientRead & {
-  /** The tail has named a commit point after the read began, so it does not matter which keys are dirty. */
+  /**
+   * Whether the tail has reported its commit point after the read began. If so, dirty keys need no further
+   * query.
+   */
   readonly isAsked?: boolean
-  /** The chain that takes over the read's slots has not written them yet (`slots/slot-reads.ts`). */
+  /**
+   * For slots that are moving away: whether the target chain has confirmed that it has not written them yet
+   * (`slots/slot-reads.ts`).
+   */
   readonly isConfirmed?: boolean
 }
 
-/** A request that has waited in the replica, and may go on now. */
+/** A request that has waited in the replica, and may now continue. */
 export type DeferredEvent = Extract<ReplicaEvent, { type: 'read' | 'write' | 'cleared-read' }>
 
-/** A record of the write-ahead log. The order counts. */
+/** A record of the write-ahead log. Recovery replays the records in order. */
 export type LogRecord =
   | {
       readonly type: 'entry'
       readonly entry: Entry
       /**
-       * Set only when the log is read back: why the entry cannot be read. `entry` is an empty one in its
-       * place.
+       * Set only during recovery, if the entry cannot be decoded: the reason. `entry` is then an empty
+       * placeholder.
        */
       readonly unreadable?: string
     }
-  /** Everything above this position is void. */
+  /** Discards all entries after this position. */
   | { readonly type: 'truncate'; readonly to: Position }
-  /** Everything before is void: the state comes from a snapshot at this position. */
+  /** Discards all earlier records. The state now comes from a snapshot at this position. */
   | { readonly type: 'reset'; readonly to: Position }
-  /** A hint, never synced for its own sake: everything up to here is committed. */
+  /** All entries up to this position have committed. This is only a hint, so it causes no sync. */
   | { readonly type: 'commit'; readonly position: Position }
   /** This replica is a serving member since this epoch. */
   | { readonly type: 'member'; readonly epoch: Epoch }
-  /** A record of another protocol, in its own bytes. Its `seq`s are consecutive. */
+  /**
+   * A record of another replication protocol, in that protocol's own encoding. Such records have consecutive
+   * seqs.
+   */
   | { readonly type: 'encoded'; readonly to: Position; readonly payload: Uint8Array }
 
-/** The effects that the runtime must carry out, in order. The core holds no socket, file or timer. */
+/**
+ * The effects that a replica requests, and that the runtime performs in order. The core has no socket, file
+ * or timer.
+ */
 export interface Outbox {
   /**
-   * Appends to the local log. `durable` answers `entry`, `truncate`, `reset` and `encoded` with the position
-   * that they name.
+   * Appends a record to the write-ahead log. A `durable` event later reports the position of an `entry`,
+   * `truncate`, `reset` or `encoded` record.
    */
   persist(record: LogRecord): void
   send(to: ServerId, message: ChainMessage): void
-  /** Sends a message to replicas of another chain. Absent: this world has one chain. */
+  /** Sends a message to replicas of another chain. Absent if there is only one chain. */
   tellChain?(chain: ChainId, to: Addressee, message: ChainMessage): void
   /**
-   * Whether one more message with entries, or one more page, may be sent there now. Other chains use the same
-   * link. After a no, a `flush` follows as soon as it may. Absent: it always may.
+   * Whether one more `append` with entries, or one more snapshot page, may be sent to this server now. Other
+   * chains share the link. If not, a `flush` event follows when there is room. Default: true.
    */
   maySend?(to: ServerId): boolean
   /**
-   * Whether a step of background work may begin now. Other chains use the same event loop. After a no, a
-   * `flush` follows in the next iteration. Absent: it always may.
+   * Whether a step of background work may begin now. Other chains share the event loop. If not, a `flush`
+   * event follows in the next iteration. Default: true.
    */
   mayWork?(): boolean
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /**
-   * Gives a request back, because one event may end the wait of thousands. It comes again as this event when
-   * its client is served next: in the order of these calls, and before that client's newer requests. Absent:
-   * the core handles it at once.
+   * Hands a request to the scheduler, because one event may release thousands of waiting requests. The
+   * request comes back as `event` when its client is served next, in the order of these calls and before that
+   * client's newer requests. If absent, the core handles the request at once.
    */
   defer?(event: DeferredEvent): void
-  /** Asks a client to return a delegation. Absent: nobody gets any. */
+  /** Asks a client to return a delegation. Absent if clients get no delegations. */
   recall?(holder: Holder, key: Key): void
-  /** Whether anybody still waits for the answer to a request. Absent: somebody always does. */
+  /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean
-  /** Tells the manager (ARCHITECTURE §4). It replaces the last report. */
+  /** Sends a report to the manager (ARCHITECTURE §4). It replaces the previous report. */
   report(report: ReplicaReport): void
   /**
-   * Whether everything that counts as durable now would survive a power cut of all machines. Absent: it would
-   * not.
+   * Whether "durable" currently means synced to the disk, so that it survives a power cut of all machines.
+   * Default: false.
    */
   isSynced?(): boolean
   /** Makes the store durable. One `store-flushed` answers each call, in order. */

@@ -1,8 +1,9 @@
 /**
- * Plugs the extensions into the core. This is the only file at the top of `chain/` that imports them, and the
- * order of the calls in each hook is the order of their effects. `hooks.ts` says what each hook may do.
+ * Connects the extensions to the core. This is the only file at the top of `chain/` that imports them. Each
+ * hook calls the extensions in the order in which their effects must happen. `hooks.ts` says what each hook
+ * may do.
  *
- * Every replica has the same object of hooks, so that each call has one target and Node.js can inline it.
+ * All replicas share one object of hooks, so that each call has one target and Node.js can inline it.
  */
 
 import { hasMoves } from '../protocol/chain-config.ts'
@@ -55,13 +56,13 @@ import { passesFence } from './step.ts'
 import { giveUpBehindReads, onWeakRead, releaseBehindReads } from './weak-reads/weak-reads.ts'
 
 export interface ReplicaOptions extends CoreOptions {
-  /** Default: one that knows no programs. */
+  /** Runs programs, such as batches of Redis commands. Default: every program gets an empty reply. */
   readonly programRunner?: ProgramRunner
 }
 
 /**
- * Makes a replica that belongs to no chain yet. `restoreReplica` must bring back what its disk holds before
- * the first step.
+ * Creates a replica that has no configuration yet. If its disk has data, call `restoreReplica` before the
+ * first step.
  */
 export function createReplica(options: ReplicaOptions): Replica {
   return newReplica(options, {
@@ -202,7 +203,8 @@ const HOOKS: Hooks<Replica, HeadContext> = {
 
   onMessage(replica, from, message, out) {
     switch (message.type) {
-      // These come from another chain, whose epochs say nothing here. They name the move.
+      // These messages come from another chain, so their epochs are not comparable with ours. Each handler
+      // does its own checks.
       case 'slots-request':
         return onSlotsRequest(replica, from, message, out)
       case 'slots-page':
@@ -260,7 +262,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
   isOvertaken,
 
   onConfig(replica, { wasHead }, out) {
-    // A replica that becomes the head gives every client session its full time again.
+    // A new head restarts the idle timeout of every client session.
     if (!wasHead) replica.clientSessions.heard.clear()
     replica.slots.pageRequest = null
     replica.expiry.verdicts.askAnew()

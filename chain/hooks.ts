@@ -1,7 +1,7 @@
 /**
- * The points at which the core calls its extensions. The core is CRAQ by itself: to read it, assume that
- * every `admit` hook says yes, and that every other hook does nothing or the plain thing that is stated here.
- * `extensions.ts` has the one implementation.
+ * The points at which the core calls its extensions. The core alone is CRAQ. When you read it, assume that
+ * every `admit` hook accepts the request, and that every other hook does nothing, or only what is stated
+ * here. `extensions.ts` has the only implementation.
  */
 
 import type { ChainConfig } from '../protocol/chain-config.ts'
@@ -24,14 +24,15 @@ export type Change = Omit<Entry, 'epoch' | 'seq'>
 
 export type Values = Extract<ReadResult, { type: 'values' }>
 
-/** The configuration that a replica has just left behind, and whether it was the head in it. */
+/** A replica's previous configuration, and whether the replica was the head in it. */
 export interface Previous {
   readonly config: ChainConfig | null
   readonly wasHead: boolean
 }
 
 /**
- * An `admit` hook that returns false or null has taken the request: it has answered it, or will do so later.
+ * The hooks of the extensions. If an `admit` hook returns false or null, the extension has taken over the
+ * request: it has answered it, or will do so later.
  *
  * `Replica` is a type parameter only because `state.ts` imports this file.
  */
@@ -41,7 +42,10 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
   admitWrite(replica: Replica, write: ClientWrite, out: Outbox): boolean
   /** Returns the state that the write sees: the newest version of each key, as `newestOf` finds it. */
   contextOf(replica: Replica, write: ClientWrite): Context
-  /** Decides whether an evaluated write takes effect. @returns a change with the writes of the outcome. */
+  /**
+   * Decides whether an evaluated write is appended to the log. @returns the change to append, with the
+   * outcome's writes.
+   */
   admitOutcome(
     replica: Replica,
     write: ClientWrite,
@@ -53,54 +57,71 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
   entryOf(replica: Replica, epoch: Epoch, seq: Seq, change: Change): Entry
 
   // The log.
-  /** An entry was appended, at any replica. */
+  /** Called at every replica when an entry has been appended to its log. */
   onEntry(replica: Replica, entry: Entry, out: Outbox): void
-  /** Returns the newest seq that this replica may call durable. No later entry can commit. */
+  /**
+   * Returns the highest seq that this replica may report as durable. No later entry can commit. Without
+   * extensions, there is no bound.
+   */
   durableBound(replica: Replica): Seq
-  /** An entry has committed, and the clean store has it. */
+  /** Called when an entry has committed and has been applied to the clean store. */
   onCommit(replica: Replica, entry: Entry, isHead: boolean): void
-  /** Returns the seq after which committed entries should stay in memory; null: none are needed. */
+  /**
+   * Returns the seq after which committed entries must stay in memory, or null if no extension needs them.
+   */
   neededAfter(replica: Replica): Seq | null
-  /** The log was truncated, reset, or read back from the disk. */
+  /** Called after the log was truncated, reset, or recovered from the disk. */
   onLogReplaced(replica: Replica): void
 
   // Reads.
-  /** Decides whether a read goes on as a strong read. */
+  /** Decides whether the core handles a read, as a strong read. */
   admitRead(replica: Replica, read: ClientRead, out: Outbox): boolean
-  /** Decides whether the clean store may be read now. @returns the commit point, as clients count it. */
+  /**
+   * Decides whether the clean store may be read now. @returns the commit point, as the version that clients
+   * see.
+   */
   admitCleanRead(replica: Replica, read: Answerable, out: Outbox): Seq | null
-  /** Decides whether the values that a `get` has found are sent. @returns the answer to send. */
+  /** Decides whether the values that a `get` has found may be sent. @returns the reply to send. */
   admitAnswer(replica: Replica, read: Answerable, answer: Values, holder: Holder | undefined): Values | null
-  /** Answers a read that is no `get` from the clean store, which stands at `at`. */
+  /** Answers a scan or a program call from the clean store, whose commit point is `at`. */
   answerOtherRead(replica: Replica, read: Answerable, at: Seq, out: Outbox): void
-  /** Counts the requests that wait in extensions. They share the bound on waiting reads. */
+  /**
+   * Returns the number of requests that wait in extensions. They count against the limit on waiting reads.
+   */
   waitingCount(replica: Replica): number
-  /** The replica no longer answers reads, so those that wait in extensions must fail, too. */
+  /** Fails the reads that wait in extensions, because the replica no longer answers reads. */
   abandonReads(replica: Replica, reason: string, out: Outbox): void
 
   // Events.
-  /** Takes an event that concerns an extension. */
+  /** Handles an event that belongs to an extension. */
   onEvent(replica: Replica, event: ExtensionEvent, out: Outbox): void
-  /** Takes a message that is not the core's. Its epoch has not been checked. */
+  /** Handles a message that belongs to an extension. Its epoch has not been checked yet. */
   onMessage(replica: Replica, from: ServerId, message: ExtensionMessage, out: Outbox): void
-  /** That server may have dropped messages of this replica, because it was in an older epoch. */
+  /**
+   * Called when `server` may have dropped messages from this replica, because the two were in different
+   * epochs.
+   */
   onFenced(replica: Replica, server: ServerId): void
   beforeTick(replica: Replica, out: Outbox): void
   afterTick(replica: Replica, out: Outbox): void
-  /** The iteration ends. Entries that are appended here still leave in it. */
+  /** Called when an iteration ends. Entries that it appends are still sent in this iteration. */
   beforeFlush(replica: Replica, out: Outbox): void
   afterFlush(replica: Replica, out: Outbox): void
 
   // Configurations.
   /**
-   * Whether the new configuration makes this replica a successor, although its log may be ahead. Plain: no.
+   * Whether the new configuration gives this replica a predecessor whose log may lack its entries
+   * (`leaving/`). Without extensions, false.
    */
   isOvertaken(replica: Replica, previous: Previous): boolean
-  /** The replica has its new role, and is about to link to its neighbours. */
+  /** Called when the replica has its new role, before it links to its neighbours. */
   onConfig(replica: Replica, previous: Previous, out: Outbox): void
-  /** The replica is ready for requests in the new epoch. */
+  /** Called when the replica is ready for requests in the new epoch. */
   afterConfig(replica: Replica, previous: Previous, out: Outbox): void
-  /** These two surround the failing of all waiting requests when the replica is out of the chain. */
+  /**
+   * Called when the replica leaves the chain, before it fails all waiting requests. `afterLeave` is called
+   * after that.
+   */
   beforeLeave(replica: Replica, out: Outbox): void
   afterLeave(replica: Replica, out: Outbox): void
 }

@@ -1,73 +1,85 @@
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX, READ_BYTES_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 
-/** All bounds of a replica. `checkLimits` checks them against each other. */
+/** All limits and timeouts of a replica. `checkLimits` checks that they are consistent. */
 export interface ChainLimits {
   readonly keyBytesMax: number
   readonly valueBytesMax: number
-  /** Bytes that the values of one multi-get may have together. */
+  /** Most bytes of all values in one multi-get. */
   readonly readBytesMax: number
-  /** Bytes of the keys that one command names (see `countedKeyBytes`), and of those that it changes. */
+  /**
+   * Most bytes of the keys that one command names (see `countedKeyBytes`), and of the keys that it changes.
+   */
   readonly commandKeyBytesMax: number
-  /** Keys that one entry may change. */
+  /** Most keys that one entry may change. */
   readonly writesPerEntryMax: number
-  /** Entries above the commit watermark at the head; more writes are answered OVERLOADED. */
+  /** Most dirty entries at the head. Further writes are refused with OVERLOADED. */
   readonly dirtyEntriesMax: number
   readonly dirtyBytesMax: number
-  /** Reads that may wait for an answer of the tail, or for the replica to catch up. */
+  /** Most reads that may wait for the tail's reply, or for the replica to catch up. */
   readonly waitingReadsMax: number
-  /** Delegations that clients may have at one replica. Above it, they get no more. */
+  /** Most delegations (keys in client caches) that one replica grants at a time. */
   readonly delegationsMax: number
   /**
-   * A client may answer reads of a delegated key by itself for this long, and a write waits for it no longer.
-   * All members of a chain must use the same number, also across restarts.
+   * How long a client may answer reads of a delegated key from its cache, and so the longest time that a
+   * write waits for it. All members of a chain must use the same number, also across restarts.
    */
   readonly delegationMs: number
   readonly scanLimitMax: number
   /** A page of a scan ends once its values have this many bytes. */
   readonly pageBytesMax: number
-  /** A page of changes ends with the entry that makes it this long. */
+  /** A page of the changefeed ends with the entry at which it reaches this size. */
   readonly changesPageBytes: number
-  /** Even if nothing changes, a watcher is told so after this long. */
+  /** A changefeed request gets an empty reply after this long without a change. */
   readonly changesWaitMsMax: number
   /**
-   * Committed entries kept in memory for successors, joiners and watchers that were away for a short time.
+   * Most bytes of committed entries kept in memory, for successors, joiners and watchers that are a little
+   * behind.
    */
   readonly retainedBytesMax: number
-  /** A head keeps this much more while a chain that copies slots from it lacks those entries. */
+  /**
+   * During a slot move, the head keeps this many more bytes of entries that the target chain has not copied
+   * yet.
+   */
   readonly uncopiedBytesMax: number
-  /** Bytes of the entries in one `append`. */
+  /** An `append` ends with the entry at which it reaches this size. */
   readonly appendBytesMax: number
-  /** Bytes of entries, and as many of a snapshot, that may be on the way to a successor unconfirmed. */
+  /**
+   * Most unconfirmed bytes of entries in flight to a successor. Snapshot pages have a separate limit of the
+   * same size.
+   */
   readonly inFlightBytesMax: number
-  /** Bytes of entries that may be on the way to a joiner unconfirmed: few, so that others need not wait. */
+  /**
+   * Most unconfirmed bytes of entries in flight to a joiner. It is small, so that a joiner does not delay
+   * other traffic.
+   */
   readonly joinerBytesMax: number
   /**
-   * Unconfirmed bytes of all chains that two servers share. The chains take turns. With the largest entry on
-   * top, it must stay far below what the transport queues for a peer; otherwise the link breaks whenever so
-   * much is sent.
+   * Most unconfirmed bytes in flight between two servers, for all their chains together. Even with the
+   * largest entry added, it must stay far below the transport's queue limit. Otherwise the link breaks under
+   * load.
    */
   readonly linkBytesMax: number
   readonly snapshotPageBytes: number
-  /** Snapshot pages that may be on the way unconfirmed. */
+  /** Most unconfirmed snapshot pages in flight. */
   readonly snapshotPagesInFlight: number
   /**
-   * While clients use a replica, copying its data takes at most this share of the time: from above 0 to 1.
-   * Otherwise it goes as fast as it can.
+   * While clients use a replica, sending its snapshot takes at most this fraction of the time (above 0, up to
+   * 1). Without clients, the snapshot is sent at full speed.
    */
   readonly copyShare: number
-  /** Items that one step of background work handles, such as keys that it deletes (see `budget.ts`). */
+  /** Most items that one step of background work handles, such as keys that it deletes (see `budget.ts`). */
   readonly backgroundItemsMax: number
-  /** Bytes of keys and values that one such step reads or writes. */
+  /** Most bytes of keys and values that one step of background work reads or writes. */
   readonly backgroundBytesMax: number
-  /** Client sessions kept per chain. */
+  /** Most client sessions of one chain. */
   readonly sessionsMax: number
   /**
-   * Results kept for one client session until it says that they arrived. Above it, its writes are answered
-   * OVERLOADED.
+   * Most write results kept for one client session until the client confirms them. Further writes of the
+   * session are refused with OVERLOADED.
    */
   readonly sessionResultsMax: number
   readonly sessionResultBytesMax: number
-  /** Approximate size of all results that are kept for client sessions. */
+  /** Limit on the approximate size of the write results that are kept for all client sessions together. */
   readonly resultBytesMax: number
   /** An idle client session ends after this long. A client never retries for longer than half of it. */
   readonly sessionIdleMs: number
@@ -115,14 +127,15 @@ export const CHAIN_LIMITS: ChainLimits = {
   stallMs: 3_000,
 }
 
-/** @throws {RangeError} the bounds contradict each other. */
+/** Returns the limits after checking them. @throws {RangeError} they contradict each other. */
 export function checkLimits(limits: ChainLimits): ChainLimits {
   const wrong: string[] = []
   if (limits.heartbeatMs >= limits.retryMs) wrong.push('heartbeatMs must be below retryMs')
   if (limits.retryMs * 4 > limits.stallMs) wrong.push('stallMs must be at least four times retryMs')
   if (limits.valueBytesMax > limits.dirtyBytesMax)
     wrong.push('dirtyBytesMax must hold one value of valueBytesMax')
-  // The receiver confirms after `appendBytesMax`, or earlier.
+  // The receiver may wait for `appendBytesMax` before it acks, so the sender must be allowed to send that
+  // much.
   if (limits.joinerBytesMax < limits.appendBytesMax) wrong.push('joinerBytesMax must hold one append')
   if (limits.copyShare > 1) wrong.push('copyShare must not exceed 1')
   if (limits.appendBytesMax > limits.inFlightBytesMax) wrong.push('inFlightBytesMax must hold one append')

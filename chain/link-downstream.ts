@@ -1,6 +1,6 @@
 /**
- * The predecessor's end of a link. It sends the entries that the successor lacks and hears its acks (CRAQ
- * §2.3), and it answers the handshake of a new successor or of a joiner (CRAQ §5.3).
+ * The predecessor's end of a link. It sends the entries that the successor lacks and receives its acks (CRAQ
+ * §2.3). It also answers the handshake of a new successor or of a joiner (CRAQ §5.3).
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type Entry, entryBytes } from '../protocol/entry.ts'
@@ -20,14 +20,15 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
 // Entries and acks.
 
 /**
- * Sends, at the end of an iteration, the entries that the successor has not been sent and the positions that
- * it must know.
+ * Sends new entries to the successor at the end of an iteration. Without new entries, it sends an empty
+ * `append` as a heartbeat, or to report a new durable seq or commit point.
  */
 export function pumpDownstream(replica: Replica, out: Outbox): void {
   const { downstream, log, limits } = replica
   if (downstream === null || replica.config === null || gathers(replica, downstream)) return
   if (downstream.sent < log.base.seq) {
-    // The successor was slow for so long that its next entry is no longer kept, so it starts again.
+    // The successor is so far behind that its next entry is no longer in memory. Drop the link, so that a new
+    // handshake starts a snapshot.
     out.note(
       `no longer keeps what ${downstream.server} lacks (from ${downstream.sent + 1}); it must link again`,
     )
@@ -90,17 +91,20 @@ function sendAppend(
   downstream.sentAt = replica.nowMs
 }
 
-/** Takes an ack: the entries up to its commit point become clean here. */
+/** Handles an ack: the entries up to its commit point become clean here. */
 export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbox): void {
   const { downstream } = replica
   if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
   heardOf(replica, downstream, message)
   downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
-  // At the tail, the other end is a joiner, which knows commits only from here.
+  // At the tail, the ack comes from a joiner, which only repeats the tail's own commit point.
   if (!isTail(replica)) learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
 }
 
-/** Learns from an ack that the link works, how long a round trip takes, and what need not be sent again. */
+/**
+ * Updates a link from an ack: the time of the last contact, the round-trip time, and the entries that are
+ * confirmed.
+ */
 export function heardOf(replica: Replica, downstream: DownstreamLink, message: Ack): void {
   const from = downstream.server
   downstream.heardAt = replica.nowMs
@@ -123,20 +127,20 @@ export function heardOf(replica: Replica, downstream: DownstreamLink, message: A
 // The handshake.
 
 /**
- * An empty joiner gets a snapshot instead of more entries than this, even if all of them are kept. Entries
- * are sent at full speed, while a snapshot leaves time to the clients.
+ * If the chain has more entries than this, an empty joiner gets a snapshot even if all entries are still in
+ * memory. Entries are sent at full speed, but a snapshot is throttled in favour of clients.
  */
 const REPLAYED_ENTRIES_MAX = 50_000
 
 export function onLinkRequest(replica: Replica, from: ServerId, message: LinkRequest, out: Outbox): void {
   const target = targetOf(replica)
   if (target === null || target.server !== from || target.incarnation !== message.incarnation) return
-  if (!replica.serving || replica.config === null) return // it asks again, and this end may serve by then
+  if (!replica.serving || replica.config === null) return // the successor will retry
   if (hasGivenUp(replica, from)) return
   const old = replica.downstream
   if (old !== null && old.incarnation === message.incarnation && message.attempt <= old.attempt) {
-    // For a repeated request the first answer counts, and what followed it is on its way. If that was lost,
-    // the next append shows a gap.
+    // Answer a repeated request with the first reply, because the entries after it are already in flight. If
+    // they were lost, the next append reveals the gap.
     if (message.attempt === old.attempt) out.send(from, old.accept)
     return
   }
@@ -173,7 +177,7 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
     unconfirmed: [],
     unconfirmedBytes: 0,
     commit: asSeq(0),
-    toldDurable: asSeq(-1), // told at once
+    toldDurable: asSeq(-1), // forces an append at once
     toldCommit: asSeq(0),
     sentAt: asMillis(0),
     heardAt: replica.nowMs,
@@ -188,30 +192,30 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
 }
 
 /**
- * Returns the newest position that both logs are known to share. That is what the other end holds, if this
- * log has it too, or else what the other end knows to be committed. Null: it needs a snapshot, because it was
- * away for too long, is ahead of its source (trap 8), or disagrees with it.
+ * Returns the newest position that both logs are known to share: the requester's last entry if this log has
+ * it, and otherwise the requester's commit point. Returns null if the requester needs a snapshot, because it
+ * is too far behind, is ahead of this replica (trap 8), or has different entries.
  */
 function commonPosition(replica: Replica, message: LinkRequest): Position | null {
   if (replica.log.has(message.last)) return message.last
   return replica.log.has(message.commit) ? message.commit : null
 }
 
-// The pace of a joiner.
+// Throttling the traffic to a joiner.
 
 const GATHER_MS = 25
 
 /**
- * Whether entries wait, so that more of them leave together. No write waits for a joiner that still copies,
- * and each message costs both servers an iteration, and the joiner a sync of its log. If the joiner lags, or no
- * clients are here to profit, nothing is gathered.
+ * Whether to delay entries for a joiner, so that more of them share one message. No write waits for a joiner
+ * that is receiving a snapshot, and each message costs both servers an iteration and the joiner a sync.
+ * Entries are not delayed if the joiner lags behind, or if no clients use this replica.
  */
 const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
   snapshot?.isBusy === true && nowMs < Math.min(snapshot.pausedUntil, snapshot.gathersUntil)
 
 /**
- * A joiner may lack many entries, and nobody waits for it. So it gets them in small parts, between which this
- * server answers others.
+ * Returns the size limits for appends. A joiner may lack many entries, but no write waits for it. So it gets
+ * smaller appends, and this server can answer clients between them.
  */
 function boundsOf(replica: Replica): Pick<ChainLimits, 'appendBytesMax' | 'inFlightBytesMax'> {
   const { joinerBytesMax, appendBytesMax, inFlightBytesMax } = replica.limits

@@ -1,7 +1,7 @@
 /**
- * The successor's end of a link. It receives entries and sends acks (CRAQ §2.3), and it begins the handshake
- * by which a new link finds where to go on (CRAQ §5.3). A joiner has the same link to the tail. Every lost
- * message shows as a gap, and a gap makes the successor shake hands again.
+ * The successor's end of a link. It receives entries and sends acks (CRAQ §2.3). It also begins the handshake
+ * in which a new link finds the position to continue from (CRAQ §5.3). A joiner has the same kind of link to
+ * the tail. A lost message appears as a gap in the seqs, and causes a new handshake.
  */
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
@@ -20,7 +20,7 @@ type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
 
 // Entries and acks.
 
-/** Takes the predecessor's entries as dirty ones, and learns how far they are durable above. */
+/** Appends the predecessor's entries as dirty entries, and records how far the log is durable upstream. */
 export function onAppend(replica: Replica, from: ServerId, message: Append, out: Outbox): void {
   const { upstream, log } = replica
   if (
@@ -61,14 +61,18 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
   }
-  // A replica that does not serve yet learns commits from its source: its own acks decide nothing.
+  // A replica that does not serve yet takes the commit point from the append, because it cannot commit
+  // entries itself.
   const mayLearn = isJoiner(replica) || (!replica.serving && selfMember(replica) !== null)
   if (mayLearn && message.commit > log.commit.seq)
     advanceCommit(replica, asSeq(Math.min(message.commit, log.last)), out)
   advance(replica, out)
 }
 
-/** Takes the next step after something has become durable, linked or whole. */
+/**
+ * Does whatever has become possible after a change of the log, the disk or the link: finishes a snapshot,
+ * completes a handoff, and commits at the tail.
+ */
 export function advance(replica: Replica, out: Outbox): void {
   advanceIncoming(replica, out)
   if (holdsTarget(replica)) caughtUp(replica, out)
@@ -77,12 +81,12 @@ export function advance(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Number of received entries after which an ack is sent even if nothing has committed. Until then they take
- * room on the link, which other chains may need for the very commit that is waited for.
+ * After this many received entries, an ack is sent even if nothing has committed. Unconfirmed entries count
+ * against the link's limit, and could block another chain that this commit depends on.
  */
 const ACK_EVERY = 256
 
-/** Acks the changes since the last ack. An ack is a watermark, and one in each iteration is enough. */
+/** Sends an ack if there is something new to report. Acks are cumulative, so one per iteration is enough. */
 export function sendAck(replica: Replica, out: Outbox): void {
   const { upstream, config, log, limits } = replica
   if (upstream === null || !upstream.linked || config === null) return
@@ -108,7 +112,9 @@ export function sendAck(replica: Replica, out: Outbox): void {
 
 // The handshake.
 
-/** Forgets the handshake with the old source, and begins one with the new source if there is one. */
+/**
+ * Discards the upstream link, and starts a new handshake with the predecessor, or as a joiner with the tail.
+ */
 export function relinkUpstream(replica: Replica, out: Outbox): void {
   const source = sourceOf(replica)
   if (source === null) {
@@ -140,7 +146,7 @@ export function requestLink(replica: Replica, out: Outbox): void {
   const { upstream, config, log, incoming } = replica
   if (upstream === null || config === null || hasGivenUp(replica, upstream.server)) return
   upstream.requestedAt = replica.nowMs
-  // After the last page only entries are missing, and any source may send those.
+  // After the last snapshot page only entries are missing, and any predecessor can send those.
   const whole = incoming === null || incoming.upTo !== null
   const resumable = incoming?.from === upstream.server && incoming.incarnation === upstream.incarnation
   out.send(upstream.server, {
@@ -179,8 +185,8 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
 }
 
 /**
- * Whether this is the snapshot that is being received. Each incarnation of a server numbers its own
- * snapshots.
+ * Whether `transfer` is the snapshot that is being received. Its number is unique only within one incarnation
+ * of the sender.
  */
 const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
   incoming?.transfer === transfer &&
@@ -188,8 +194,8 @@ const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
   incoming.incarnation === upstream.incarnation
 
 /**
- * Drops the entries that the predecessor does not have. A serving replica never has to drop a clean one: that
- * would break an invariant (traps 6, 7).
+ * Drops the dirty entries that the predecessor does not have. The invariant checks that no clean entry is
+ * dropped, and that a serving replica drops nothing (traps 6, 7).
  */
 function dropAbove(replica: Replica, { from }: LinkAccept, out: Outbox): void {
   const { log } = replica
@@ -216,7 +222,7 @@ export function onSnapshotPage(replica: Replica, from: ServerId, message: Snapsh
     !upstream.linked
   )
     return
-  // A page is missing, so the link broke. It goes on after the last confirmed page.
+  // A page is missing, so the link must have broken. A new handshake resumes after the last confirmed page.
   if (message.page !== incoming.nextPage) return relinkUpstream(replica, out)
   storePage(replica, incoming, message)
   if (config === null) return
@@ -224,12 +230,12 @@ export function onSnapshotPage(replica: Replica, from: ServerId, message: Snapsh
   advanceIncoming(replica, out)
 }
 
-/** Whether this replica durably holds all that its source held at the handshake. */
+/** Whether all entries that the predecessor had at the handshake are durable here. */
 function holdsTarget(replica: Replica): boolean {
   const { upstream } = replica
   if (upstream === null || upstream.target === null || replica.incoming !== null) return false
-  // A tail that has just died may have shown everything that was durable above it. So the next tail must know
-  // that position before it serves.
+  // A failed tail may have committed every entry that was durable upstream. So a new tail must not serve
+  // before an append has told it that position.
   // Rule: heir-not-told
   if (!upstream.told) return false
   // Rule: no-handoff
@@ -237,10 +243,10 @@ function holdsTarget(replica: Replica): boolean {
 }
 
 /**
- * Records that this replica durably holds all that its source held at the handshake. A joiner reports it.
- * A member begins to serve. That is safe: its predecessor had adopted this epoch, in which it is no longer
- * the tail, and `target` is its `last` and not its `commit`, so it covers all that the dead tail may have
- * committed.
+ * Called when all entries that the predecessor had at the handshake are durable here. A joiner reports that
+ * to the manager. A new member starts to serve: this is the *handoff*. It is safe for two reasons. The
+ * predecessor has adopted this epoch, so it no longer commits as the tail. And `target` is its last entry,
+ * not its commit point, so it covers all that a failed tail may have committed.
  */
 function caughtUp(replica: Replica, out: Outbox): void {
   const { upstream, config } = replica
@@ -250,8 +256,8 @@ function caughtUp(replica: Replica, out: Outbox): void {
     replica.reportState = 'synced'
     out.note(`has caught up with ${upstream.server} at seq ${replica.log.last}, epoch ${config.epoch}`)
   } else if (!replica.serving && upstream.handsOff && selfMember(replica)?.leaving === false) {
-    // A replica that is asked to leave before it serves has reported that it left, and must not take that
-    // back.
+    // A leaving replica is excluded above: it has already reported that it left, and must not start to serve
+    // after that.
     replica.serving = true
     replica.reportState = 'serving'
     out.persist({ type: 'member', epoch: config.epoch })
@@ -280,7 +286,8 @@ export function repairUpstream(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Messages on the way are lost, and their receiver notices the gap. To shake hands at once only saves time.
+ * Starts a new handshake when the link to the predecessor breaks. This only saves time: the next append would
+ * reveal the gap anyway.
  */
 export function onPeerDown(replica: Replica, server: ServerId, out: Outbox): void {
   if (replica.upstream?.server === server && replica.upstream.linked) relinkUpstream(replica, out)

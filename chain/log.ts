@@ -13,7 +13,7 @@ import {
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import { KEPT_TOGETHER, KeptEntries } from './store/kept-entries.ts'
 
-/** A version above the commit watermark. */
+/** A dirty version of a key: a write in an entry above the commit point. */
 export interface DirtyVersion {
   readonly seq: Seq
   readonly version: Seq
@@ -27,20 +27,20 @@ export const versionedOf = ({ version, write }: DirtyVersion): Versioned | null 
   write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
 
 const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
-/** Takes the place of an entry that is no longer held, so that its values can be freed. */
+/** Replaces a dropped entry in the array, so that its values can be freed. */
 const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
 
 /**
- * The part of a chain's log that a replica keeps in memory. It holds everything above `commit` (dirty), and
- * below it what a successor or joiner may still lack. Dirty entries are indexed by key, but only when
- * somebody asks, because many entries commit before a read comes.
+ * The part of a chain's log that a replica keeps in memory: all dirty entries, which are those above
+ * `commit`, and recent clean entries that a successor or joiner may still lack. Dirty entries are indexed by
+ * key lazily, because many entries commit before any lookup.
  */
 export class Log {
-  /** The oldest entries, all clean, in packs of `KEPT_TOGETHER`. */
+  /** The oldest entries, all clean, packed in groups of `KEPT_TOGETHER`. */
   #kept: KeptEntries[] = []
   /**
-   * `#entries[#skip + i]` has seq `#front.seq + 1 + i`. The first `#skip` entries are gone and are cut off
-   * later.
+   * The newer entries. `#entries[#skip + i]` has seq `#front.seq + 1 + i`. The first `#skip` elements are
+   * placeholders, which `#cut` removes later.
    */
   #entries: Entry[] = []
   /** When each of `#entries` reached this replica. */
@@ -48,16 +48,19 @@ export class Log {
   #skip = 0
   /** Position of the entry before the first one of `#entries`. */
   #front: Position = EMPTY
-  /** Position of the entry before the first one held. */
+  /** Position of the entry before the oldest one that the log still has. */
   #base: Position = EMPTY
   #commit: Position = EMPTY
   #bytes = 0
   #dirtyBytes = 0
   /** Size of all entries that were ever added. */
   addedBytes = 0
-  /** The dirty entries up to this seq are in the index of keys. */
+  /** The dirty entries up to this seq are in `#dirtyKeys`. */
   #keysUpTo = 0
-  /** Nearly every dirty key has a single dirty version, and an array for each would be most of this index. */
+  /**
+   * The dirty versions of each key. Nearly every dirty key has only one, which is stored without an array to
+   * save memory.
+   */
   readonly #dirtyKeys = new ShortLivedMap<Key, DirtyVersion | DirtyVersion[]>()
 
   get base(): Position {
@@ -99,8 +102,8 @@ export class Log {
   }
 
   /**
-   * Whether this log has that very entry. If so, everything before it is the same, since every append names
-   * its predecessor.
+   * Whether this log has the entry with this epoch and seq. If so, all earlier entries match too, because
+   * every append names the entry before it.
    */
   has(position: Position): boolean {
     const mine = this.positionAt(position.seq)
@@ -122,7 +125,7 @@ export class Log {
     return this.#skip + Math.max(seq, this.#commit.seq) - this.#front.seq
   }
 
-  /** Brings the index of keys up to date, and returns it. */
+  /** Brings the index of dirty keys up to date, and returns it. */
   #byKey() {
     for (let at = this.#firstDirtyAbove(this.#keysUpTo); at < this.#entries.length; at++) {
       const entry = this.#entries[at] as Entry
@@ -158,7 +161,7 @@ export class Log {
     return entry
   }
 
-  /** Drops every entry above `to`, which must not be committed. */
+  /** Drops every entry above `to`. Only dirty entries may be dropped. */
   truncate(to: Seq): void {
     if (to < this.#commit.seq) throw new RangeError(`log: truncate to ${to} below commit ${this.#commit.seq}`)
     const dirty = this.#entries.splice(this.#skip + to - this.#front.seq)
@@ -168,7 +171,7 @@ export class Log {
     for (const entry of this.#entries.slice(this.#firstDirtyAbove(0))) this.#dirtyBytes += entryBytes(entry)
   }
 
-  /** Forgets everything: the log goes on after `base`, which counts as committed. */
+  /** Drops all entries. The log continues after `base`, which counts as committed. */
   reset(base: Position): void {
     this.#kept = []
     this.#entries = []
@@ -188,8 +191,8 @@ export class Log {
   }
 
   /**
-   * Forgets the oldest committed entries while more than `bytesMax` are kept, but none after `upTo`. Packed
-   * entries are forgotten together.
+   * Drops the oldest committed entries while the log is larger than `bytesMax`, but none after `upTo`. A
+   * packed group is dropped as a whole.
    */
   trim(bytesMax: number, upTo: Seq = this.#commit.seq): void {
     while (this.#commit.seq - this.#front.seq >= 2 * KEPT_TOGETHER) this.#keepTogether()
@@ -218,7 +221,10 @@ export class Log {
     this.#skip += KEPT_TOGETHER
   }
 
-  /** Cuts the array's front now and then: to cut it for each entry would move all the others every time. */
+  /**
+   * Removes the placeholders from the front of the array once there are many. Removing each at once would
+   * move all other entries every time.
+   */
   #cut(): void {
     if (this.#skip <= 1024 || this.#skip <= this.#entries.length / 8) return
     this.#entries = this.#entries.slice(this.#skip)
@@ -226,7 +232,7 @@ export class Log {
     this.#skip = 0
   }
 
-  /** Dirty versions of a key, oldest first; null where it is clean. */
+  /** Returns the dirty versions of a key, oldest first, or null if the key is clean. */
   dirtyVersions(key: Key): readonly DirtyVersion[] | null {
     const versions = this.#byKey().get(key)
     return versions === undefined ? null : Array.isArray(versions) ? versions : [versions]

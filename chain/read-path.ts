@@ -1,9 +1,9 @@
 /**
  * Apportioned queries (CRAQ §2.3): any replica answers a strong read. If the keys are clean, it answers at
- * once. If one is dirty, it asks the tail what has committed, and answers with that version.
+ * once. If a key is dirty, it asks the tail what has committed, and answers with that version.
  *
- * Departs: a version query names no key. The tail answers with its commit point, which holds for all keys, so
- * one query serves many reads. Both replicas also need a lease; `barrier.ts` has the way without one.
+ * Departs: a version query names no key. The tail replies with its commit point, which is valid for all keys,
+ * so one query serves many reads. Both replicas also need a lease. Reads without a lease are in `barrier.ts`.
  */
 
 import { tailOf } from '../protocol/chain-config.ts'
@@ -23,18 +23,22 @@ export function onRead(replica: Replica, read: ClientRead, out: Outbox): void {
   strongRead(replica, read, out, read.holder)
 }
 
-/** Answers a read at once if this replica may. Otherwise the read waits for the next query. */
+/**
+ * Answers a strong read at once if possible. Otherwise the read waits for the next version query or barrier.
+ */
 export function strongRead(replica: Replica, read: ClientRead, out: Outbox, holder?: Holder): void {
   // Nearly every read takes this path, so it allocates nothing but the answer.
   if (mayAnswerHere(replica, read.command)) return answerHere(replica, read, out, holder)
-  // The read must not join the query in flight: that answer may be older than the read.
+  // The read must not join a query that is already in flight, because the tail may have replied before the
+  // read began.
   // Rule: share-query-in-flight
   replica.waitingReads.push(waitingReadOf(replica, read))
 }
 
 /**
- * Whether this serving replica may answer a strong read without asking the tail. What is dirty at the tail
- * has not committed, so the tail's clean versions are always the newest committed ones.
+ * Whether this serving replica may answer a strong read without asking the tail. It needs a lease, and the
+ * keys must be clean. The tail needs only the lease, because its clean versions are always the newest
+ * committed ones.
  */
 export function mayAnswerHere(replica: Replica, command: ReadCommand): boolean {
   // Rule: no-lease-check
@@ -53,7 +57,7 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   return false
 }
 
-// A clean read.
+// Clean reads.
 
 export function answerHere(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
   replica.counters.localReads++
@@ -61,9 +65,10 @@ export function answerHere(replica: Replica, read: Answerable, out: Outbox, hold
 }
 
 /**
- * Reads the clean store, which stands exactly at the commit point: an atomic snapshot of any number of keys.
+ * Answers a read from the clean store. The store is exactly at the commit point, so a read of several keys is
+ * atomic.
  *
- * @param holder - the client that may cache the answer. Absent: nobody may.
+ * @param holder - the client, if it may cache the value.
  */
 export function answerClean(replica: Replica, read: Answerable, out: Outbox, holder?: Holder): void {
   const { hooks, store } = replica
@@ -78,7 +83,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
   if (answer !== null) out.reply(request, answer)
 }
 
-/** Returns null if the values are larger than one reply may be; the remaining keys are not looked up then. */
+/** Looks up the values of `keys`. Stops and returns null if they exceed the size limit of a reply. */
 export function valuesOf(
   { limits }: Replica,
   keys: readonly Key[],
@@ -95,14 +100,14 @@ export function valuesOf(
   return values
 }
 
-// A dirty read.
+// Dirty reads.
 
 export const waitingReadOf = (
   { nowMs }: Replica,
   { request, command, options, verdictAtWallMs }: ClientRead,
 ): WaitingRead => ({ request, command, options, since: nowMs, verdictAtWallMs })
 
-/** Asks the tail for its commit point, once for all reads that wait. Called when an iteration ends. */
+/** Sends one version query to the tail for all waiting reads. Called when an iteration ends. */
 export function sendVersionQuery(replica: Replica, out: Outbox): void {
   const { config, counters, log } = replica
   const query = beginQuery(replica, 'version')
@@ -115,7 +120,9 @@ export function sendVersionQuery(replica: Replica, out: Outbox): void {
     out.send(tail.server, { type: 'version-query', epoch: config.epoch, query: query.id })
 }
 
-/** Makes the waiting reads those of a new query. @returns null if none waits, or a query is in flight. */
+/**
+ * Creates a query for all waiting reads. @returns null if no read waits, or if a query is already in flight.
+ */
 export function beginQuery(replica: Replica, kind: Query['kind']): Query | null {
   if (replica.query !== null || replica.waitingReads.length === 0 || replica.config === null) return null
   replica.query = { id: ++replica.queries, kind, askedAt: replica.nowMs, reads: replica.waitingReads }
@@ -124,7 +131,8 @@ export function beginQuery(replica: Replica, kind: Query['kind']): Query | null 
 }
 
 /**
- * Answers as the tail, but only under its own lease and not while it is leaving (ARCHITECTURE §5, trap 2).
+ * At the tail, replies to a version query with the commit point. The reply is null if the tail has no lease
+ * or is leaving (ARCHITECTURE §5, trap 2).
  */
 export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: Outbox): void {
   if (replica.config === null || !isTail(replica)) return
@@ -133,7 +141,10 @@ export function onVersionQuery(replica: Replica, from: ServerId, query: number, 
   out.send(from, { type: 'version-reply', epoch: replica.config.epoch, query, commit })
 }
 
-/** Whether the chain cannot have committed anything without this replica, so that others may rely on it. */
+/**
+ * Whether this replica is certainly still a serving member, so that the chain cannot have committed anything
+ * without it.
+ */
 export function isSurelyMember(replica: Replica): boolean {
   // Rule: tail-without-lease
   if (!isLeaseValid(replica)) return false
@@ -142,10 +153,13 @@ export function isSurelyMember(replica: Replica): boolean {
   return replica.serving
 }
 
-/** Takes the tail's answer. If the tail has declined, `commit` is null. */
+/**
+ * Handles the tail's reply to a version query. `commit` is null if the tail cannot be sure that it is still
+ * the tail.
+ */
 export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: Outbox): void {
   const { query } = replica
-  if (query?.id !== id || query.kind !== 'version') return // the query was given up
+  if (query?.id !== id || query.kind !== 'version') return // the query was cancelled
   // Rule: asker-does-not-look-again
   const hasLease = isLeaseValid(replica)
   if (commit === null || !hasLease) {
@@ -158,9 +172,9 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
 }
 
 /**
- * Answers reads for which the tail has named a commit point after they began. The replica learns it as from
- * an ack, so the clean store stands at that point or a newer one. The newer one is safe to show, because the
- * tail committed it before it sent the ack.
+ * Answers the reads of a query, with the commit point that the tail reported after they began. The replica
+ * treats the reply like an ack, so the clean store is at that commit point or a later one. A later one is
+ * safe too, because the tail committed it before it sent the ack.
  */
 export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Seq, out: Outbox): void {
   if (!isTail(replica)) learnCommit(replica, commit, out)
@@ -174,13 +188,13 @@ export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Se
 }
 
 /**
- * Answers a read that has waited. One reply may free thousands, so the runtime gives them back one client
- * at a time, as `cleared-read` events. The clean store only moves on to newer commits meanwhile, and each
- * of those was the chain's newest at some moment after the read began.
+ * Answers a read that has waited. One reply from the tail may release thousands of reads, so they go through
+ * the scheduler and come back as `cleared-read` events. The delay is safe: the clean store only advances, and
+ * each later commit point was the chain's newest at some moment after the read began.
  */
 export function answerLater(replica: Replica, read: Answerable, out: Outbox): void {
   const { request, command, options, isAsked = false, isConfirmed = false, verdictAtWallMs } = read
-  // Look up no values for a client that has gone or has too much to read.
+  // Skip the read if its client has disconnected, or does not read its replies.
   if (out.isWanted?.(request) === false) return
   if (out.defer === undefined || replica.config === null) return answerClean(replica, read, out)
   const { epoch } = replica.config
@@ -194,25 +208,28 @@ export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox):
   else onRead(replica, { request, command, options }, out)
 }
 
-/** Whether such a read may still be answered. If not, it begins again: the store may have been replaced. */
+/**
+ * Whether a deferred read may still be answered. After a change of epoch it starts again, because the store
+ * may have been replaced.
+ */
 export const isStillCleared = (replica: Replica, { epoch }: ClearedRead): boolean =>
   replica.serving && replica.config?.epoch === epoch
 
 // Lost queries, and refusals.
 
-/** Gives up the query in flight. Its reads join the next one. */
+/** Cancels the query in flight. Its reads wait for the next query. */
 export function takeBackQuery(replica: Replica): void {
   if (replica.query !== null) replica.waitingReads.unshift(...replica.query.reads)
   replica.query = null
 }
 
-/** Asks again if the query or its answer may be lost. */
+/** Cancels a query that has timed out, so that the next flush sends a new one. */
 export function repeatQuery(replica: Replica): void {
   const { query, nowMs, limits } = replica
   if (query !== null && nowMs - query.askedAt >= limits.retryMs) takeBackQuery(replica)
 }
 
-/** Forgets the query and the barriers of an older epoch, whose answers would mean nothing (trap 4). */
+/** Cancels the query and the barriers of an older epoch, whose replies are no longer valid (trap 4). */
 export function forgetQuery(replica: Replica): void {
   takeBackQuery(replica)
   replica.barriers.clear()
@@ -256,7 +273,10 @@ export function refuseRead(replica: Replica, command: ReadCommand): Failure | nu
   return refuseReadFields(command, limits)
 }
 
-/** The client has an old map (Chain Replication §2). */
+/**
+ * The failure for a read at another replica than the tail, in plain chain replication (Chain Replication §2).
+ * The client has an outdated map.
+ */
 const notTheTail = ({ self, chain }: Replica): Failure =>
   failure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)
 

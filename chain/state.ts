@@ -34,18 +34,24 @@ import type { CleanStore } from './store/clean-store.ts'
 interface UpstreamLink {
   readonly server: ServerId
   readonly incarnation: Incarnation
-  /** Numbers the handshakes of this incarnation. Messages under an older number are void. */
+  /** The number of the current handshake. Messages with an older number are ignored. */
   attempt: number
   linked: boolean
   requestedAt: Millis
   heardAt: Millis
   /**
-   * Seq that must be durable here before this replica has caught up or may serve. Null until `link-accept`.
+   * The predecessor's last seq at the handshake, or null until `link-accept`. This replica has caught up when
+   * that entry is durable here.
    */
   target: Seq | null
-  /** Whether the source serves. If so, reaching `target` as a member is a handoff. */
+  /**
+   * Whether the predecessor serves. If so, a new member starts to serve when it reaches `target` (the
+   * handoff).
+   */
   handsOff: boolean
-  /** Whether an append has come since the handshake, so that the source's `upstreamDurable` is known. */
+  /**
+   * Whether an append has arrived since the handshake, so that the predecessor's `upstreamDurable` is known.
+   */
   told: boolean
   /** `sentAt` of the newest append, which every ack echoes; -1 before the first append. */
   echo: Millis
@@ -65,7 +71,7 @@ export interface DownstreamLink {
   readonly server: ServerId
   readonly incarnation: Incarnation
   readonly attempt: number
-  /** The answer to the successor's request. A repeated request gets it again. */
+  /** The reply to the successor's `link-request`. It is sent again if the request is repeated. */
   readonly accept: LinkAccept
   sent: Seq
   received: Seq
@@ -73,7 +79,7 @@ export interface DownstreamLink {
   unconfirmed: { readonly last: Seq; readonly bytes: number }[]
   unconfirmedBytes: number
   commit: Seq
-  /** `upstreamDurable` and `commit` as the successor was last told them. */
+  /** The `upstreamDurable` of the last append. `toldCommit` is its `commit`. */
   toldDurable: Seq
   toldCommit: Seq
   sentAt: Millis
@@ -82,7 +88,7 @@ export interface DownstreamLink {
   snapshot: OutgoingSnapshot | null
 }
 
-/** A write whose answer leaves when its entry commits. */
+/** A write whose reply is sent when its entry commits. */
 export interface Waiter {
   readonly request: RequestId
   readonly result: WriteResult | Failure
@@ -97,7 +103,7 @@ interface ReplicaCounters {
   barrierReads: number
 }
 
-/** A request for the tail's commit point, and the reads that wait for the answer (`read-path.ts`). */
+/** A version query or barrier in flight, and the reads that wait for its reply (`read-path.ts`). */
 export interface Query {
   readonly id: number
   readonly kind: 'version' | 'barrier'
@@ -106,8 +112,8 @@ export interface Query {
 }
 
 /**
- * The part of a replica that belongs to its extensions. Each of them adds its own state to this interface
- * with `declare module`. The core knows only the hooks.
+ * The state of a replica's extensions. Each extension adds its own fields to this interface with `declare
+ * module`. The core uses only `hooks`.
  */
 export interface Extensions {
   readonly hooks: Hooks<Replica>
@@ -118,9 +124,7 @@ export interface Replica extends Extensions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly limits: ChainLimits
-  /**
-   * Chain replication as first described, without apportioned queries: only the tail answers strong reads.
-   */
+  /** Selects plain chain replication, without apportioned queries: only the tail answers strong reads. */
   readonly tailReadsOnly: boolean
   nowMs: Millis
   wallMs: Millis
@@ -131,13 +135,16 @@ export interface Replica extends Extensions {
   readonly store: CleanStore
   /** The dirty versions, which are the entries above the commit point, and some committed entries. */
   readonly log: Log
-  /** Newest position that the write-ahead log would bring back after a power cut. */
+  /** The last seq that is durable in this replica's write-ahead log. */
   walDurable: Seq
-  /** The least `durable` of all members above, as far as heard. It stays true across a new link. */
+  /**
+   * The last seq that is known to be durable at all upstream members. It stays valid when the link is
+   * replaced.
+   */
   upstreamDurable: Seq
 
   // Writes.
-  /** Writes that the head must answer when their entry commits. */
+  /** At the head, the writes that wait for their commit, by the seq of their entry. */
   readonly waiters: ShortLivedMap<Seq, Waiter[]>
   /** Size of the values in the waiters' results. */
   waiterBytes: number
@@ -149,9 +156,12 @@ export interface Replica extends Extensions {
   /** The one query that is in flight. */
   query: Query | null
   queries: number
-  /** Whether the next query must be a barrier, because the tail declined or the lease here ended. */
+  /**
+   * Whether the next query must be a barrier, because the tail or this replica had no lease at the last
+   * version query.
+   */
   barrierNext: boolean
-  /** Newest barrier of each replica that waits here for the next flush. */
+  /** The barriers that wait to be passed on: for each originating replica, the id of its newest barrier. */
   readonly barriers: Map<ServerId, number>
 
   // Links.
@@ -171,16 +181,19 @@ export interface Replica extends Extensions {
     readonly incarnation: Incarnation
     readonly member: Member | null
   }
-  /** Whether this replica is in service, as the paper calls it. `beginServing` and `caughtUp` set it. */
+  /**
+   * Whether this replica is in service, so that it may answer clients. `beginServing` and `caughtUp` set it.
+   */
   serving: boolean
-  /** False from the loss of the session, or a failure of the disk, until the next incarnation. */
+  /** False after the coordinator session has expired or the disk has failed, until the next incarnation. */
   alive: boolean
   storageFailed: boolean
   /**
-   * Whether its log may differ from the head's, although it is a member. It neither serves nor links then.
+   * Whether this is a former head whose log may differ from the new head's (`leaving/`). It then neither
+   * serves nor links.
    */
   isOvertaken: boolean
-  /** What it tells the manager about itself, and what it has told last. */
+  /** The state that this replica reports to the manager. `lastReport` is the last report that it has sent. */
   reportState: ReplicaReport['state']
   lastReport: ReplicaReport | null
 
@@ -188,11 +201,14 @@ export interface Replica extends Extensions {
   incoming: IncomingSnapshot | null
   /** Number of snapshots that this replica has begun to send. */
   transfers: number
-  /** Truncations and resets persisted in this incarnation (see the `durable` event). */
+  /** Number of truncations and resets of the log since the process started (see the `durable` event). */
   rewrites: number
-  /** `flushStore` calls not yet answered. */
+  /** Number of `flushStore` calls that have not completed. */
   flushesPending: number
-  /** The newest thing that it could not read, sent by `server` or, if that is null, found in its own log. */
+  /**
+   * The last message or entry that could not be decoded. It came from `server`, or from the replica's own log
+   * if `server` is null.
+   */
   unreadable:
     | (Unreadable & { readonly server: ServerId | null; readonly times: number; readonly atMs: Millis })
     | null
@@ -208,7 +224,7 @@ export interface CoreOptions {
   readonly tailReadsOnly?: boolean
 }
 
-/** Makes the first state of a replica. `createReplica` in `extensions.ts` calls it. */
+/** Creates the initial state of a replica. `createReplica` in `extensions.ts` calls it. */
 export function newReplica(options: CoreOptions, extensions: Extensions): Replica {
   return {
     chain: options.chain,
@@ -259,7 +275,7 @@ export function newReplica(options: CoreOptions, extensions: Extensions): Replic
   }
 }
 
-/** Returns this replica's member record if the configuration lists this incarnation of it. */
+/** Returns this replica's record in the configuration, or null unless its current incarnation is a member. */
 export function selfMember(replica: Replica): Member | null {
   const { config, incarnation, selfCache } = replica
   if (config === null || !replica.alive) return null
@@ -282,13 +298,13 @@ export const isListed = (replica: Replica): boolean => selfMember(replica) !== n
 export const isHead = (replica: Replica): boolean =>
   selfMember(replica) !== null && replica.config?.members[0]?.server === replica.self
 
-/** Whether this replica is the last member. Once the last member serves, it decides what has committed. */
+/** Whether this replica is the last member. It commits entries only once it serves. */
 export const isTail = (replica: Replica): boolean =>
   selfMember(replica) !== null && replica.config?.members.at(-1)?.server === replica.self
 
 /**
- * Returns the server that this replica gets its log from: the predecessor, or the tail while it joins. The
- * head has none, and neither has an overtaken one, whose log must stay as it is.
+ * Returns the server that sends entries to this replica: the predecessor, or the tail for a joiner. The head
+ * has none. Neither has an overtaken head, whose log must stay unchanged.
  */
 export function sourceOf(replica: Replica): Joiner | null {
   if (replica.config === null || replica.isOvertaken) return null
@@ -296,19 +312,24 @@ export function sourceOf(replica: Replica): Joiner | null {
   return isJoiner(replica) ? tailOf(replica.config) : null
 }
 
-/** Returns the server that this replica sends its log to: the successor, or at the tail the joiner. */
+/**
+ * Returns the server to which this replica sends entries: the successor, or the joiner if this is the tail.
+ */
 export function targetOf(replica: Replica): Joiner | null {
   if (replica.config === null || selfMember(replica) === null) return null
   return successorOf(replica.config, replica.self) ?? replica.config.joining
 }
 
-/** Newest entry that would survive a power cut here, and that no extension holds back. */
+/**
+ * Returns the last seq that this replica reports as durable. An extension may hold it below what is on the
+ * disk.
+ */
 export const durableOf = (replica: Replica): Seq =>
   replica.incoming === null
     ? asSeq(Math.min(replica.walDurable, replica.hooks.durableBound(replica)))
     : NO_SEQ
 
-/** Newest entry that would survive a power cut here and at every member above. */
+/** Returns the last seq that is durable here and at every upstream member. */
 // Rule: own-durable-only
 export const chainDurableOf = (replica: Replica): Seq =>
   isHead(replica) ? durableOf(replica) : asSeq(Math.min(durableOf(replica), replica.upstreamDurable))

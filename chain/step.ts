@@ -1,7 +1,7 @@
 /**
- * The CRAQ replica (CRAQ §2): one chain at one server. Events go in, effects come out. The core knows nothing
- * of sockets, files, clocks and coordinators: those are events and effects, too. README.md tells the
- * protocol.
+ * The CRAQ replica (CRAQ §2): one chain at one server. It receives events and produces effects. The core uses
+ * no socket, file, clock or coordinator directly: they all appear as events and effects. README.md explains
+ * the protocol.
  */
 
 import { type ChainConfig, tailOf } from '../protocol/chain-config.ts'
@@ -132,7 +132,10 @@ function dispatch(
   }
 }
 
-/** Ends an iteration of the event loop: one append, one query and one ack leave, however many events came. */
+/**
+ * Ends an iteration of the event loop. It sends the appends, the query and the ack for all events of the
+ * iteration together.
+ */
 function flush(replica: Replica, out: Outbox): void {
   replica.hooks.beforeFlush(replica, out)
   pumpDownstream(replica, out)
@@ -140,12 +143,12 @@ function flush(replica: Replica, out: Outbox): void {
   pumpSnapshot(replica, out)
   if (needsBarrier(replica)) sendBarrier(replica, out)
   else sendVersionQuery(replica, out)
-  passBarriers(replica, out) // a head may just have begun one
+  passBarriers(replica, out) // the head may just have queued its own barrier
   sendAck(replica, out)
   replica.hooks.afterFlush(replica, out)
 }
 
-/** Does what time alone causes: retries, and the suspicion of silent neighbours. */
+/** Handles timeouts: it retries requests, and detects silent neighbours. */
 function onTick(replica: Replica, out: Outbox): void {
   replica.hooks.beforeTick(replica, out)
   repairUpstream(replica, out)
@@ -156,9 +159,9 @@ function onTick(replica: Replica, out: Outbox): void {
 }
 
 /**
- * EpochFence (trap 3): a message of an old epoch changes nothing here, and its sender is told the newer
- * configuration. If the message is of a newer epoch, this replica asks for that configuration; the next
- * handshake repeats what the message said.
+ * Checks the epoch of a message, and returns whether to handle the message (EpochFence, trap 3). A message of
+ * an older epoch is dropped, and its sender gets the newer configuration. A message of a newer epoch is
+ * dropped too, and this replica requests that configuration. The sender repeats the dropped content later.
  */
 export function passesFence(
   config: ChainConfig | null,
@@ -186,16 +189,17 @@ export function passesFence(
 }
 
 /**
- * Repeats at once what a neighbour has dropped at its fence. Most links stay when the epoch changes, so no
- * handshake makes up for that, and clients would wait for the next heartbeat or retry.
+ * Resends at once what a neighbour has dropped while the two were in different epochs. Most links survive a
+ * change of epoch without a handshake. So clients would otherwise wait for the next heartbeat or retry.
  */
 function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMessage, out: Outbox): void {
   if (type !== 'config' && type !== 'config-request') return
   const { config, upstream, downstream } = replica
   if (config === null || epoch !== config.epoch) return
-  // This replica may have dropped something, too. A request in the sender's own epoch tells it so.
+  // This replica may have dropped messages too. A `config-request` in the same epoch makes the sender resend
+  // them.
   if (type === 'config') out.send(from, { type: 'config-request', epoch })
-  // An empty append shows the gap.
+  // Force an empty append, which reveals the gap to the successor.
   if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
   if (tailOf(config)?.server === from) takeBackQuery(replica)
   replica.hooks.onFenced(replica, from)

@@ -4,8 +4,8 @@
  * answers the client.
  *
  * Departs: a command that changes nothing (a failed condition, a read-only transaction) becomes an entry
- * without writes. Its answer rests on what it saw. So it may leave only when that has committed, and while
- * this head is still the head. The entry's own commit proves both.
+ * without writes. Its reply depends on the versions that it read. So the reply may be sent only if those
+ * versions have committed and this replica is still the head. The commit of the empty entry proves both.
  */
 import type { Failure, Versioned, WriteCommand } from '../protocol/commands.ts'
 import { resultBytes } from '../protocol/entry.ts'
@@ -25,7 +25,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   if (refusal !== null) return out.reply(write.request, refusal)
   if (!hooks.admitWrite(replica, write, out)) return
 
-  // The context shows the newest version of each key, dirty or not: see `newestOf`.
+  // The context provides the newest version of each key, dirty or not: see `newestOf`.
   const context = hooks.contextOf(replica, write)
   const outcome = evaluate(write.command, context)
   const change = hooks.admitOutcome(replica, write, outcome, context, out)
@@ -37,7 +37,10 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   replica.counters.writes++
 }
 
-/** Only a serving head takes writes, and only so many may wait for their commit (backpressure). */
+/**
+ * Returns why a write is refused, or null. Only a serving head accepts writes, and it limits the dirty
+ * entries (backpressure).
+ */
 function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
   const { limits, log } = replica
   if (replica.storageFailed)
@@ -56,13 +59,16 @@ function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
   return refuseWriteFields(command, limits)
 }
 
-/** Newest version of a key, dirty or not. Null where absent or deleted. */
+/** Returns the newest version of a key, dirty or not, or null if the key is absent or deleted. */
 export function newestOf(replica: Replica, key: Key): Versioned | null {
   const dirty = replica.log.newestDirtyVersion(key)
   return dirty === null ? replica.store.get(key) : versionedOf(dirty)
 }
 
-/** Gives the next seq to a change that a request, or the head itself, wants written. */
+/**
+ * Appends a change to the head's log, with the next seq. The change comes from a client or from the head
+ * itself.
+ */
 export function appendAtHead(replica: Replica, change: Change, out: Outbox): void {
   const epoch = replica.config?.epoch
   invariant(
@@ -73,7 +79,7 @@ export function appendAtHead(replica: Replica, change: Change, out: Outbox): voi
   takeEntry(replica, replica.hooks.entryOf(replica, epoch, asSeq(replica.log.last + 1), change), out)
 }
 
-/** Holds an answer back until the entry at `seq` has committed. */
+/** Delays a reply until the entry at `seq` has committed. */
 export function answerOnCommit(replica: Replica, seq: Seq, waiter: Waiter): void {
   const waiters = replica.waiters.get(seq)
   if (waiters === undefined) replica.waiters.set(seq, [waiter])
@@ -82,8 +88,8 @@ export function answerOnCommit(replica: Replica, seq: Seq, waiter: Waiter): void
 }
 
 /**
- * Answers the writes of a head that steps down. They may still commit without it, so their outcome is unknown
- * here.
+ * Fails the waiting writes when this replica stops being the head. They may still commit, so their outcome is
+ * unknown.
  */
 export function abandonWrites(replica: Replica, reason: string, out: Outbox): void {
   const seqs: Seq[] = [...replica.waiters.keys()]

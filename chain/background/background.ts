@@ -1,10 +1,11 @@
 /**
- * The deletions that a head makes by itself: of expired keys, of the parts of dead collections, and of idle
- * client sessions (ARCHITECTURE §3.2).
+ * The head's background work: it deletes expired keys, the parts of deleted collections, and idle client
+ * sessions (ARCHITECTURE §3.2).
  *
- * Each kind goes in steps, and each step has a `Budget`. A kind makes at most one step in an iteration of the
- * event loop, and has its own pace, so none waits for the backlog of another. Each goes on where its last
- * step has ended. So no step walks again through what is being deleted, or what belongs to another chain.
+ * Each kind of work runs in steps, and each step has a `Budget`. A kind runs at most one step in an iteration
+ * of the event loop, and has its own throttle, so it never waits for the backlog of another kind. Each step
+ * continues where the last one ended. So it does not scan again the keys that are being deleted, or that
+ * belong to another chain.
  */
 import { deleteDeadParts } from '../collections/collections.ts'
 import type { Outbox } from '../events.ts'
@@ -15,7 +16,7 @@ import { isHead, type Replica } from '../state.ts'
 import { SOONEST } from '../store/memory-store.ts'
 import { type Background, newBackground } from './background-state.ts'
 
-/** Makes one step. @returns whether work is left. */
+/** Runs one step of background work. @returns whether work is left. */
 type Step = (replica: Replica, out: Outbox) => boolean
 
 const STEPS = [
@@ -25,10 +26,10 @@ const STEPS = [
 ] as const satisfies readonly (readonly [keyof Background, Step])[]
 
 const STEPS_PER_TICK = 16
-/** A client's write, or a verdict, waits behind no more entries of one kind. */
+/** Most uncommitted steps of one kind. It limits how many background entries can delay a client's request. */
 const UNCOMMITTED_STEPS_MAX = 4
 
-/** Renews the steps that each kind may make. Called at each tick. */
+/** Resets the number of steps that each kind of work may run. Called at each tick. */
 export function allowBackgroundWork({ background }: Replica): void {
   for (const [kind] of STEPS) background[kind].stepsLeft = STEPS_PER_TICK
 }
@@ -36,7 +37,9 @@ export function allowBackgroundWork({ background }: Replica): void {
 export const hasBackgroundWork = ({ background }: Replica): boolean =>
   STEPS.some(([kind]) => background[kind].isBehind)
 
-/** Makes the steps that are due. Called when an iteration ends; the commit of a step causes the next one. */
+/**
+ * Runs the steps that are due. Called when an iteration ends, so the commit of one step triggers the next.
+ */
 export function workInBackground(replica: Replica, out: Outbox): void {
   if (!isHead(replica) || !replica.serving || endsItsWork(replica)) return
   const { log, background } = replica
@@ -46,7 +49,7 @@ export function workInBackground(replica: Replica, out: Outbox): void {
     if (pace.stepsLeft === 0) continue
     while ((pace.uncommitted[0] ?? Infinity) <= log.commit.seq) pace.uncommitted.shift()
     if (pace.uncommitted.length >= UNCOMMITTED_STEPS_MAX) continue
-    // Ask only once, or a backlog of the first kind would take all the time of the others.
+    // Check the time only before the first step, or a backlog of the first kind would starve the other kinds.
     if (!hasBegun && out.mayWork?.() === false) return
     hasBegun = true
     const before = log.last
@@ -56,7 +59,9 @@ export function workInBackground(replica: Replica, out: Outbox): void {
   }
 }
 
-/** Begins every kind of work anew. In a new epoch, other keys may belong to this chain. */
+/**
+ * Restarts every kind of work from the beginning, because in a new epoch other keys may belong to this chain.
+ */
 export function restartBackgroundWork(replica: Replica): void {
   replica.background = newBackground()
   replica.expiry.expiryFrom = SOONEST

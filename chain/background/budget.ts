@@ -1,11 +1,11 @@
 import type { ChainLimits } from '../limits.ts'
 
-/** Looking at a key costs about this share of what it costs to delete it. */
+/** Skipping a key costs about this fraction of deleting it. */
 const SKIP_ITEMS = 1 / 4
 
 /**
- * The work that is left to one step in the background, in items and in bytes. Clients wait while a step runs,
- * so it ends with the item that uses up either of the two.
+ * The work that one background step may still do, in items and in bytes. Clients wait while a step runs, so
+ * the step ends as soon as either amount is used up.
  */
 export class Budget {
   #items: number
@@ -20,7 +20,7 @@ export class Budget {
     return this.#items <= 0 || this.#bytes <= 0
   }
 
-  /** The bounds of a scan that uses up the rest. */
+  /** The limits for a scan that may use the rest of the budget. */
   get scanBounds(): { readonly limit: number; readonly bytesMax: number } {
     return { limit: Math.ceil(this.#items), bytesMax: this.#bytes }
   }
@@ -30,7 +30,7 @@ export class Budget {
     this.#bytes -= bytes
   }
 
-  /** Counts a key that was only looked at. */
+  /** Charges for a key that was read but not changed. */
   skip(bytes: number): void {
     this.spend(bytes, SKIP_ITEMS)
   }

@@ -1,8 +1,8 @@
 /**
- * The changefeed shows what has committed after a position of the log. Any serving replica answers from its
- * own log, without a lease: what has committed stays committed, and a replica that hears of newer entries
- * late is only late. The asker keeps its position. So a replica remembers nothing but the one request that
- * waits, and a slow asker costs it nothing.
+ * The changefeed returns the changes that have committed after a position of the log. Any serving replica
+ * answers from its own log. It needs no lease, because committed entries never change, and a replica that is
+ * behind only delivers them late. The client keeps its own position. So a replica stores only the waiting
+ * request, and a slow client costs it nothing.
  */
 import { partIn } from '../../protocol/collections.ts'
 import {
@@ -23,7 +23,7 @@ import { positionAt, versionedPosition } from '../slots/version-clock.ts'
 import { isLeaseValid, type Replica, selfMember } from '../state.ts'
 import { shownWrites } from './shown-writes.ts'
 
-/** A request for changes after a position, whose asker has seen everything up to there. */
+/** A changefeed request that waits for changes after the position `after`. */
 export interface WaitingChanges {
   readonly request: RequestId
   readonly command: ChangesCommand
@@ -33,9 +33,9 @@ export interface WaitingChanges {
 
 interface Changefeed {
   waiting: WaitingChanges[]
-  /** Every watcher that waits has been shown the commits up to here. */
+  /** The commit point up to which all waiting requests have been checked. */
   shownUpTo: Seq
-  /** Entries that watchers' requests have looked at in this iteration. */
+  /** Number of entries that changefeed requests have scanned in this iteration. */
   lookedAt: number
 }
 
@@ -47,16 +47,19 @@ declare module '../state.ts' {
 
 export const newChangefeed = (): Changefeed => ({ waiting: [], shownUpTo: NO_SEQ, lookedAt: 0 })
 
-/** Entries that one request looks at in an iteration if no others wait. Most of them may be of other keys. */
+/**
+ * Most entries that one request scans at a time, if no other requests wait. Most of them may be for other
+ * keys.
+ */
 const LOOKED_AT_MAX = 8192
-/** Entries that one request may always look at. */
+/** One request may scan this many entries, however many other requests wait. */
 const LOOKED_AT_MIN = 1024
 /**
- * After so many entries, the remaining requests wait for a later iteration. Otherwise a client that asks a
- * thousand at once would keep the server from everything else.
+ * After this many scanned entries, the remaining requests wait for a later iteration. Otherwise a client that
+ * sends a thousand requests at once would block the server.
  */
 const LOOKED_AT_IN_ITERATION = 2048
-/** In these bounds, so many writes of a large entry count as one more entry. */
+/** For these limits, every this many writes of an entry count as one more entry. */
 const WRITES_PER_ENTRY = 8
 
 export function onChanges(
@@ -73,21 +76,25 @@ export function onChanges(
   if (isLate || !answer(replica, waiting, out)) replica.changefeed.waiting.push(waiting)
 }
 
-/** Tells a new watch the present position. */
+/** Replies to a new watch with the chain's current position. */
 function begin(
   replica: Replica,
   request: RequestId,
   { prefix, lastMove }: ChangesCommand,
   out: Outbox,
 ): void {
-  // A watch that begins now must know all chains that have slots. It would miss what goes to another one.
+  // Check the client's map as for a scan. A new watch must know all chains that own slots, or it would miss
+  // changes.
   const start = { type: 'scan', prefix, after: null, limit: 1 } as const
   const command = lastMove === undefined ? start : { ...start, lastMove }
   if (refusedForSlots(replica, { request, command, options: STRONG_READ }, out)) return
   reply(replica, request, { type: 'changes', changes: [], next: replica.log.commit }, out)
 }
 
-/** Clients know positions by their versions. */
+/**
+ * Replies with a page. It converts the position to a version, because clients count in versions and not in
+ * seqs.
+ */
 const reply = (replica: Replica, request: RequestId, result: ChangesResult, out: Outbox): void =>
   out.reply(request, { ...result, next: versionedPosition(replica, result.next) })
 
@@ -110,7 +117,7 @@ function refuse(replica: Replica, command: ChangesCommand): Failure | null {
   return null
 }
 
-/** @returns false if there is nothing to tell yet. */
+/** Answers a request if possible. @returns false if there are no changes for it yet. */
 function answer(replica: Replica, waiting: WaitingChanges, out: Outbox): boolean {
   const { log } = replica
   if (waiting.after.seq < log.base.seq || isOfOtherLog(replica, waiting.after)) {
@@ -127,10 +134,10 @@ function answer(replica: Replica, waiting: WaitingChanges, out: Outbox): boolean
 }
 
 /**
- * Whether the asker's position belongs to a log that was set back since, by a restore or a reset. The asker
- * has seen only what had committed, and every serving member holds that. So a position beyond the newest
- * entry, or at another entry of the same seq, is of another log. Only a member with a lease knows that it
- * still is a member; the others wait.
+ * Whether the client's position is from before a restore or a reset of the chain. The client has seen only
+ * committed entries, and every serving member has those. So a position beyond the last entry, or with another
+ * epoch at the same seq, is from another log. A replica without a lease may have been removed from the chain,
+ * so it lets a position beyond its last entry wait.
  */
 const isOfOtherLog = (replica: Replica, after: Position): boolean => {
   const { log } = replica
@@ -149,7 +156,9 @@ const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
   )
 }
 
-/** Takes whole entries, so that a transaction is shown in one page. A page ends where slots move. */
+/**
+ * Builds the next page from whole entries, so that a transaction is never split. A page ends at a slot move.
+ */
 function pageAfter(replica: Replica, { after, command }: WaitingChanges): ChangesResult {
   const { log, limits, changefeed } = replica
   const changes: ChangeRecord[] = []
@@ -181,14 +190,14 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
 }
 
 /**
- * Answers, at the end of an iteration, the requests that its commits concern, as far as there is time. The
- * next iteration begins with those that are left.
+ * Answers the waiting requests for which changes have committed, at the end of an iteration. If the scan
+ * limit is reached, the next iteration starts with the remaining requests.
  */
 export function releaseChanges(replica: Replica, out: Outbox): void {
   const { log } = replica
   const waitingChanges = replica.changefeed.waiting
   if (log.commit.seq !== replica.changefeed.shownUpTo) {
-    // In most iterations nothing has committed, however many wait.
+    // This block is skipped if nothing has committed, so that waiting requests cost an iteration nothing.
     const left: WaitingChanges[] = []
     let looked = 0
     for (const waiting of waitingChanges) {
@@ -205,8 +214,8 @@ export function releaseChanges(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Answers requests that have waited long enough: nothing has happened up to a newer position. Requests of
- * clients that have gone are dropped.
+ * Answers requests that have timed out with an empty page and a newer position. Drops the requests of
+ * disconnected clients.
  */
 export function giveUpChanges(replica: Replica, out: Outbox): void {
   const { nowMs, limits } = replica
@@ -221,8 +230,9 @@ export function giveUpChanges(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Says that nothing has changed. A replica that has neither a lease nor any new entry cannot know that: the
- * chain may have gone on without it. It sends the asker to another replica, and so to a newer map.
+ * Replies that nothing has changed. A replica with neither a lease nor any new entry cannot know that,
+ * because it may have been removed from the chain. It redirects the client instead, which also gives it a
+ * newer map.
  */
 function endWait(replica: Replica, { request, command, after }: WaitingChanges, out: Outbox): void {
   const hasAdvanced = command.after !== null && after.seq > positionAt(replica, command.after).seq

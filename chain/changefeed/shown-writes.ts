@@ -5,17 +5,17 @@ import { asMillis, type Key } from '../../protocol/ids.ts'
 /**
  * Returns the writes of one entry as watchers see them.
  *
- * - A change of a collection is shown by the parts that it concerns, with the time to live of their key. Its
- *   root is shown only if no part has changed, as by a new time to live.
- * - The end of a collection is one delete of its key, or the value that replaces it.
- * - Parts that hold no member, such as the order of a sorted set, are not shown.
- * - Tombstones, and the entries that delete what lies in them, are not shown.
+ * - A change of a collection appears as the changed parts, with the time to live of the collection's key. The
+ *   root appears only if no part has changed, for example with a new time to live.
+ * - A deleted or replaced collection appears as one delete of its key, or as the new value.
+ * - Parts that hold no member, such as the order of a sorted set, are omitted.
+ * - Tombstones, and the later deletions of their parts, are omitted.
  */
 export function shownWrites(writes: readonly Write[]): readonly Write[] {
   if (!writes.some(({ key }) => isReserved(key))) return writes
-  /** The changed parts, by what the keys of their siblings begin with. */
+  /** The changed parts, by the key prefix of their collection's parts. */
   const parts = new Map<Key, Write[]>()
-  /** The beginning of the keys of all parts of each dead collection, by the key of the collection. */
+  /** For each deleted collection, by its key: the key prefix of its parts. */
   const dead = new Map<Key, Key>()
   for (const write of writes) {
     const isTombstone = write.key.startsWith(TOMBSTONES)

@@ -1,4 +1,7 @@
-/** Which client has which key, and which entries wait for that. `delegations.ts` has the protocol. */
+/**
+ * Tracks which client has a delegation of which key, and which entries wait for it. `delegations.ts` has the
+ * protocol.
+ */
 import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import type { Holder } from '../events.ts'
 
@@ -6,34 +9,38 @@ interface Held {
   readonly key: Key
   readonly client: string
   readonly call: number
-  /** The first entry that waits for it; `NO_SEQ`: none does. */
+  /** The first entry that waits for this delegation, or `NO_SEQ` if there is none. */
   awaitedBy: Seq
-  /** When it ends if an entry waits for it. Otherwise it ends with all others of the client. */
+  /**
+   * When the delegation expires, once an entry waits for it. Until then it expires at its client's `untilMs`.
+   */
   endsAt: Millis
-  /** When its key expires, on the same clock. Nothing prolongs it beyond that. */
+  /** When the key expires, on the same clock. The delegation is never renewed beyond that. */
   readonly keyEndsAt: Millis
 }
 
 interface Client {
-  /** Each new delegation moves this on, and so prolongs all others of the client. */
+  /**
+   * When the client's delegations expire. Each new delegation advances this time, and so renews the others.
+   */
   untilMs: Millis
   /** How many delegations the client was asked to return. */
   recalls: number
   readonly keys: Set<Key>
 }
 
-/** The delegations of one replica. Those that have ended count until `expire` is called. */
+/** The delegations of one replica. An expired delegation stays in the table until `expire` is called. */
 export class Delegations {
   readonly #clients = new Map<string, Client>()
   /** All delegations by key, and then by client. */
   readonly #byKey = new Map<Key, Map<string, Held>>()
-  /** Those that entries wait for, in the order of these entries. */
+  /** The delegations that entries wait for, in the order of those entries. */
   readonly #awaited = new Set<Held>()
   /** The newest entry that has had to wait. */
   #newestWaiting = NO_SEQ
   #waitingSince = asMillis(0)
   #count = 0
-  /** Time in which entries have waited since the start. */
+  /** The total time during which entries have waited for delegations. */
   waitedMs = 0
 
   get count(): number {
@@ -44,14 +51,14 @@ export class Delegations {
     return [...this.#byKey.keys()]
   }
 
-  /** Counts a recall for each delegation. @returns all of them. */
+  /** Marks every delegation as recalled. @returns all delegations. */
   askAll(): readonly (Holder & { readonly key: Key })[] {
     const all = [...this.#byKey.values()].flatMap((holders) => [...holders.values()])
     for (const { client } of all) this.#countRecall(client)
     return all
   }
 
-  /** The newest entry that does not wait, and has none before it that waits. */
+  /** The highest seq up to which no entry waits for a delegation. */
   get freeUpTo(): Seq {
     // Rule: write-does-not-wait
     if (this.#awaited.size > 0) for (const { awaitedBy } of this.#awaited) return asSeq(awaitedBy - 1)
@@ -59,11 +66,11 @@ export class Delegations {
   }
 
   /**
-   * Adds a delegation in place of an older one of the same key and client. All delegations of this client now
-   * last until `untilMs`, except those that entries wait for.
+   * Adds a delegation, and replaces an older one of the same key and client. All delegations of this client
+   * now last until `untilMs`, except those that entries wait for.
    *
    * @param keyUntilMs - when the key expires. Default: never.
-   * @returns how many delegations the client was asked to return.
+   * @returns how many recalls this client has been sent.
    */
   add(
     key: Key,
@@ -79,7 +86,8 @@ export class Delegations {
     this.#clients.set(client, owner)
     owner.keys.add(key)
     const holders = this.#byKey.get(key) ?? new Map<string, Held>()
-    // The client may still go by the older one, even if the wall clock has been set forward since.
+    // Keep the later time. The client may still use the older delegation, even if the wall clock has jumped
+    // forward since.
     const keyEndsAt = asMillis(Math.max(keyUntilMs, old?.keyEndsAt ?? 0))
     holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
     this.#byKey.set(key, holders)
@@ -87,7 +95,10 @@ export class Delegations {
     return owner.recalls
   }
 
-  /** Lets the new entry at `seq` wait for the clients that have `key`. @returns those to ask. */
+  /**
+   * Makes the new entry at `seq` wait for all delegations of `key`. @returns the holders that must get a
+   * recall.
+   */
   waitFor(key: Key, seq: Seq, nowMs: Millis): readonly Holder[] {
     if (seq < this.#newestWaiting) this.#replaceFrom(seq)
     for (const held of this.#byKey.get(key)?.values() ?? [])
@@ -112,21 +123,21 @@ export class Delegations {
   }
 
   /**
-   * The log was cut off below `seq`, and goes on with other entries. They may write the same keys, so they
-   * wait for whatever the vanished ones have waited for.
+   * Handles a truncated log that continues at `seq` with other entries. The new entries may write the same
+   * keys, so they wait for the same delegations as the dropped entries did.
    */
   #replaceFrom(seq: Seq): void {
     for (const delegation of this.#awaited) if (delegation.awaitedBy > seq) delegation.awaitedBy = seq
     this.#newestWaiting = seq
   }
 
-  /** Takes a delegation back, unless the client has got a newer one since. */
+  /** Removes a returned delegation, unless the client has received a newer one since. */
   giveBack(key: Key, { client, call }: Holder, nowMs: Millis): void {
     const found = this.#byKey.get(key)?.get(client)
     if (found?.call === call) this.#remove(found, nowMs)
   }
 
-  /** Forgets those whose time is over. */
+  /** Removes the delegations that have expired. */
   expire(nowMs: Millis): void {
     for (const delegation of this.#awaited) if (delegation.endsAt <= nowMs) this.#remove(delegation, nowMs)
     for (const [name, { untilMs, keys }] of this.#clients) {

@@ -1,11 +1,11 @@
 /**
- * A delegation lets a client answer strong reads of one key by itself for a while (ARCHITECTURE §3.3). Gray
- * and Cheriton (1989) call this a lease on a file, and NFSv4 a delegation (RFC 8881 §10.4).
+ * A delegation lets a client answer strong reads of one key from its cache for a while (ARCHITECTURE §3.3).
+ * Gray and Cheriton (1989) call this a lease on a file, and NFSv4 a delegation (RFC 8881 §10.4).
  *
- * Writes wait for it. A replica counts no entry as durable while a client may still answer reads of a key
- * that the entry writes: the client must return the delegation first, or its time must end. The tail commits
- * only what is durable at every member. So no write commits while a client still answers with the value
- * before it, and the members of the chain need no message for that.
+ * A write waits for the delegations of its keys. A replica does not report an entry as durable until those
+ * delegations have been returned or have expired. The tail commits only what is durable at every member. So
+ * no write commits while a client still answers with the old value, and the members of the chain need no
+ * extra message for that.
  */
 import type { Delegation, ReadCommand, Versioned } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -23,17 +23,18 @@ declare module '../state.ts' {
   }
 }
 
-/** A delegation that ends sooner is not worth its messages. */
+/** A shorter delegation is not granted, because it would not be worth its messages. */
 const SHORTEST_MS = 50
 
 /**
- * Delegates a key whose read this replica is about to answer by itself. The caller has checked that it may.
+ * Grants a delegation with a read that this replica is about to answer locally. The caller has checked that
+ * it may answer.
  *
- * A delegation never outlasts the lease of this replica. So whoever may drop the replica after its death has
- * also waited for its delegations. It does not outlast its key either, by the clock of this replica.
+ * A delegation never outlasts the replica's lease. So when the manager removes a failed replica, its
+ * delegations have expired too. A delegation does not outlast its key either, by this replica's clock.
  *
  * @param found - the version that the read returns.
- * @returns null if there is no delegation.
+ * @returns null if no delegation is granted.
  */
 export function delegate(
   replica: Replica,
@@ -44,11 +45,11 @@ export function delegate(
   const [key] = command.type === 'get' && command.keys.length === 1 ? command.keys : []
   if (key === undefined) return null
   const { delegations, limits, log, nowMs, leaseUntil } = replica
-  // A dirty key is about to change. The tail shows its clean version, and could delegate it by mistake.
+  // Never delegate a dirty key, which is about to change. The tail gets here even for a dirty key.
   // Rule: dirty-key-delegated
   if (log.isDirty(key)) return null
   if (log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
-  if (touchesGiven(replica, command)) return null // its next write would be another chain's
+  if (touchesGiven(replica, command)) return null // another chain will write the key next
   const ms = Math.floor(Math.min(limits.delegationMs, leaseUntil - nowMs))
   const expires = found !== null && found.expiresAtWallMs !== 0
   const keyMs = expires ? Math.floor(found.expiresAtWallMs - replica.wallMs) : Infinity
@@ -57,22 +58,23 @@ export function delegate(
   return expires ? { ms, recalls, keyMs } : { ms, recalls }
 }
 
-/** Asks for all delegations of keys that this new entry writes. */
+/** Recalls all delegations of the keys that this new entry writes. */
 export function recallFor(replica: Replica, { seq, writes }: Entry, out: Outbox): void {
   const { delegations, nowMs } = replica
   if (delegations.count === 0) return
-  // After it, another chain may write the keys of the slots. It knows nothing of the delegations of this one.
+  // An entry that gives up slots recalls every delegation, because the target chain will write without
+  // knowing of them.
   const givesUpSlots = writes.some(({ key }) => key === GIVEN_KEY)
   for (const key of givesUpSlots ? delegations.keys : writes.map((write) => write.key))
     for (const holder of delegations.waitFor(key, seq, nowMs)) out.recall?.(holder, key)
 }
 
-/** Asks for all delegations, because this replica stops answering reads. */
+/** Recalls all delegations, because this replica stops answering reads. */
 export function recallAll({ delegations }: Replica, out: Outbox): void {
   for (const delegation of delegations.askAll()) out.recall?.(delegation, delegation.key)
 }
 
-/** Ends the delegations whose time is over. Entries that waited for them can commit then. */
+/** Removes expired delegations. Entries that waited for them can then commit. */
 export function expireDelegations(replica: Replica, out: Outbox): void {
   if (replica.delegations.count === 0) return
   replica.delegations.expire(replica.nowMs)

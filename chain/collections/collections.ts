@@ -1,4 +1,7 @@
-/** A head leaves tombstones for the collections that end, and deletes their parts in the background. */
+/**
+ * The head writes a tombstone for each deleted collection, and deletes the collection's parts in the
+ * background.
+ */
 
 import { isReserved } from '../../protocol/collections.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
@@ -12,9 +15,11 @@ import { appendAtHead, newestOf } from '../write-path.ts'
 import { deadKeys, type TombstoneCursor, tombstonesFor } from './tombstones.ts'
 
 interface Collections {
-  /** Whether a dirty entry has ever had a part of a collection. If no part exists, writes skip a look-up. */
+  /**
+   * Whether any entry in the log has had a part of a collection. While no parts exist, writes skip a lookup.
+   */
   hasLoggedParts: boolean
-  /** Where the deletion of dead parts goes on; null: at the first tombstone. */
+  /** Where the deletion of parts continues, or null to start at the first tombstone. */
   partsFrom: TombstoneCursor | null
 }
 
@@ -34,9 +39,9 @@ export function noteDirtyParts({ collections, log }: Replica): void {
   for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReserved(key)
 }
 
-/** Returns the writes of a change, and a tombstone for each collection that they end. */
+/** Returns the writes of a change, plus a tombstone for each collection that they delete or replace. */
 export function withTombstones(replica: Replica, { writes, copied }: Change): readonly Write[] {
-  // Tombstones are copied like everything else.
+  // An entry of a slot move needs no new tombstones, because the move copies those of the source.
   // Rule: hashes-without-tombstones
   const mayEndCollections =
     copied === undefined && (replica.store.hasParts || replica.collections.hasLoggedParts)
@@ -45,17 +50,17 @@ export function withTombstones(replica: Replica, { writes, copied }: Change): re
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-/** Makes one step of background work. @returns whether dead parts are left. */
+/** Runs one step of background work. @returns whether parts of deleted collections are left. */
 export function deleteDeadParts(replica: Replica, out: Outbox): boolean {
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false
   const from = collections.partsFrom
-  // A new round would meet the tombstones whose deletion is on its way.
+  // Do not start a new pass while deletions are uncommitted, because it would find the same tombstones.
   if (from === null && background.parts.uncommitted.length > 0) return false
   const { keys, next } = deadKeys(store, new Budget(limits), { from, isOwn: ownKeys(replica) })
   collections.partsFrom = next
   const writes = keys
-    .filter((key) => !log.isDirty(key)) // an earlier head has deleted it
+    .filter((key) => !log.isDirty(key)) // an earlier head has already deleted it
     .map((key) => ({ key, value: null, expiresAtWallMs: asMillis(0) }))
   if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   return next !== null

@@ -1,7 +1,7 @@
 /**
- * The end of collections (see `protocol/collections.ts`). Whatever deletes or replaces a root, also a command
- * that knows nothing of collections or the end of its time to live, leaves a tombstone in the same entry. The
- * head deletes the parts later, some at a time.
+ * Deletes collections (see `protocol/collections.ts`). Every entry that deletes or replaces a root also
+ * writes a tombstone, even if the cause is expiry or a command for plain values. The head deletes the parts
+ * later, a few at a time.
  */
 import { isReserved, partsIn, rootOf, TOMBSTONES, tombstoneOf } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
@@ -27,23 +27,23 @@ export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Ve
 }
 
 /**
- * The position where the search for dead parts goes on: in a tombstone after one of its parts, or after a
- * tombstone.
+ * The position at which the search for parts to delete continues: after a part of a tombstone, or after the
+ * whole tombstone.
  */
 export interface TombstoneCursor {
   readonly tombstone: Key
-  /** Null: this tombstone is done. */
+  /** The last part that was found, or null if this tombstone is finished. */
   readonly part: Key | null
 }
 
 /**
- * Returns keys that may be deleted now: the parts of dead collections, each followed by its tombstone. The
- * same store has the same ones at every replica.
+ * Returns keys that may be deleted now: the parts of each deleted collection, followed by its tombstone.
+ * Equal stores give equal results at every replica.
  *
- * @param options.from - `next` of the step before, whose keys must have been deleted. So no step walks
- * through keys whose deletion has not reached the disk yet. Null: the first tombstone.
- * @param options.isOwn - tells the tombstones of this chain from those of moves. Null: all are its own.
- * @returns the keys, and where to go on; null: no tombstone follows.
+ * @param options.from - `next` of the previous step, whose keys must have been deleted, or null to start at
+ * the first tombstone. It keeps a step from scanning keys whose deletion has not reached the disk yet.
+ * @param options.isOwn - whether a tombstone belongs to this chain and not to a slot move. If null, all do.
+ * @returns the keys, and the cursor for the next step, which is null after the last tombstone.
  */
 export function deadKeys(
   store: CleanStore,

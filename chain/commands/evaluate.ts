@@ -23,16 +23,19 @@ export interface Outcome {
 
 /** The state that evaluation may read. */
 export interface EvaluationContext {
-  /** Newest version, dirty or not; null where absent, deleted or expired. */
+  /** Returns the newest version of a key, dirty or not, or null if the key is absent, deleted or expired. */
   newest(key: Key): Versioned | null
-  /** The version of what the entry will write: its seq, unless the chain has a shift (see `Entry`). */
+  /**
+   * The version that the new entry will give its keys: its seq, plus the chain's shift if there is one (see
+   * `Entry`).
+   */
   readonly seq: Seq
-  /** The id of the session that the entry opens, if it opens one. Absent: `seq`. */
+  /** The id of the session that the entry opens, if it opens one. Default: `seq`. */
   readonly session?: Seq
   /** The head's wall clock. */
   readonly wallMs: Millis
   readonly limits: ChainLimits
-  /** Whether the entry will hold the result, because the client may ask for it again. */
+  /** Whether the entry will store the result, so that a retry can get it. */
   readonly keepsResult: boolean
   /** Runs a program on this state. */
   call(call: Call): { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
@@ -92,7 +95,7 @@ const refused = (code: (WriteResult & { type: 'refused' })['code'], message: str
   result: { type: 'refused', code, message },
 })
 
-/** Refuses a command that needs a plain value, where the key holds a collection. */
+/** Refuses a command that needs a plain value if the key holds a collection. */
 function refuseCollection(
   { type, key }: { type: string; key: Key },
   context: EvaluationContext,
@@ -113,7 +116,7 @@ function conditional(command: Mutation, condition: Condition | null, context: Ev
     const current = context.newest(command.key)
     if (!holds(condition, current)) return { writes: [], result: { type: 'unmatched', current } }
   }
-  // Deleting what is absent writes nothing; the empty entry only proves that it was absent.
+  // Deleting an absent key writes nothing. The commit of the empty entry confirms that the key was absent.
   if (command.type === 'delete' && context.newest(command.key) === null)
     return { writes: [], result: written(NO_SEQ) }
   return { writes: [writeOf(command, context)], result: written(context.seq) }
@@ -126,8 +129,8 @@ function writeOf(mutation: Mutation, context: EvaluationContext): Write {
 }
 
 /**
- * Stores a value. Deletes the key if there is no value or its time has already passed: no replica may show it
- * then.
+ * Returns the write that stores a value. It is a deletion if the value is null or has already expired, so
+ * that no replica returns it.
  */
 function storing(
   { key, value }: Pick<Write, 'key' | 'value'>,
@@ -189,7 +192,7 @@ function concatenated(
   return { writes: [write], result: written(context.seq, length) }
 }
 
-/** A decimal integer exactly as this program writes it; NaN for anything else. */
+/** Parses a decimal integer in canonical form, and returns NaN for anything else. */
 function integerOf(value: Uint8Array): number {
   if (value.length > 17) return Number.NaN
   let text = ''
@@ -227,7 +230,7 @@ function transaction(
   for (const key of command.reads) {
     const read = context.newest(key)
     bytes += read?.value.length ?? 0
-    // The answer travels down the chain in the entry, and must fit into a frame there.
+    // The result travels down the chain inside the entry, so it must fit into a frame.
     if (bytes > context.limits.valueBytesMax) {
       const message = `transaction: the values that it reads have more than ${context.limits.valueBytesMax} bytes together; read fewer keys`
       return refused('TOO_LARGE', message)
@@ -242,16 +245,22 @@ function transaction(
   return { writes, result: { type: 'read-back', applied, version: context.seq, reads } }
 }
 
-/** If several mutations name one key, the last one counts, because an entry holds a key once. */
+/**
+ * Converts mutations to writes. If several name the same key, the last one wins, because an entry has each
+ * key once.
+ */
 function writesOf(mutations: readonly Mutation[], context: EvaluationContext): Write[] {
   if (mutations.length === 1) return mutations.map((mutation) => writeOf(mutation, context))
   return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, context)])).values()]
 }
 
-/** Room in the reply of a program for what surrounds the largest value, as in the reply of GETSET. */
+/** Extra room in a program's reply for the framing around the largest value, as in the reply of GETSET. */
 const AROUND_VALUE_BYTES = 16 * 1024
 
-/** Makes the changes of a program one entry, if it can hold them. */
+/**
+ * Runs a program and returns its changes as one outcome. Refuses the program if they do not fit into an
+ * entry.
+ */
 function called(call: Call, context: EvaluationContext): Outcome {
   const { writes, reply } = context.call(call)
   const refusal = refuseMutations(writes, context.limits)

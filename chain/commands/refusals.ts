@@ -1,4 +1,4 @@
-/** Refuses commands whose fields are out of bounds, whatever the chain holds. */
+/** Validates the fields of commands. These checks do not depend on the stored data. */
 import { isReserved, isRoot } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
@@ -10,8 +10,8 @@ import type { ChainLimits } from '../limits.ts'
 export const failure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
 
 /**
- * Refuses what no head may take. An entry consists of these fields and of what earlier entries have stored.
- * So every replica can read what passes here, also after a restart.
+ * Refuses a write with invalid fields. An entry consists only of these fields and of values that earlier
+ * entries have stored. So every replica can decode the entry of an accepted write, also after a restart.
  */
 export function refuseWriteFields(command: WriteCommand, limits: ChainLimits): Failure | null {
   switch (command.type) {
@@ -64,7 +64,7 @@ export function refuseReadFields(command: ReadCommand, limits: ChainLimits): Fai
     : failure('BAD_ARGUMENT', `scan: limit ${limit} is not between 1 and ${limits.scanLimitMax}`)
 }
 
-/** Refuses changes that do not fit into one entry, whoever makes them. */
+/** Refuses the changes of a transaction or program if they do not fit into one entry. */
 export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
   if (writes.length > limits.writesPerEntryMax)
     return failure('TOO_LARGE', `${writes.length} keys to change; the limit is ${limits.writesPerEntryMax}`)

@@ -1,13 +1,14 @@
 /**
- * Strong reads of keys that are past their time (ARCHITECTURE §3.3). A replica must not show such a key, and
- * it must not hide it either:
+ * Strong reads of keys whose expiry time has passed by this replica's clock (ARCHITECTURE §3.3). The replica
+ * must not return such a key, but it must not hide the key by itself either:
  * 1. The clock of n3 is ahead. It hides k, which expires at 10:00.
- * 2. The clock of the head shows 9:59. It prolongs k, and n3 shows k again, which no client has put.
+ * 2. The head's clock shows 9:59. It extends the time to live of k, and n3 returns k again although no client
+ *    has put it.
  *
- * So the replica asks the head, as it asks the tail for a dirty key. The head deletes the keys that have
- * expired by its own clock, ahead of all others, and names its time and the end of its log. When that has
- * committed here, the read is repeated. Clocks only decide whether a read waits: every answer is a committed
- * state, so reads stay linearizable however wrong the clocks are.
+ * So the replica asks the head, as it asks the tail about a dirty key. The head at once deletes those keys
+ * that have expired by its own clock, and replies with a *verdict*: its time and its last seq. When that seq
+ * has committed here, the read is repeated. Clocks only decide whether a read waits. Every answer is a
+ * committed state, so reads stay linearizable however wrong the clocks are.
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { isExpired, type Versioned } from '../../protocol/commands.ts'
@@ -33,11 +34,14 @@ interface Page {
 
 const NONE: readonly StoredItem[] = []
 
-/** Returns the time by which a read tells expired keys. It stands still after a verdict, so the read ends. */
+/**
+ * Returns the time against which a read checks expiry. It stops advancing after a verdict, so that the read
+ * cannot wait forever.
+ */
 const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: Answerable): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
 
-/** Pairs the values that are past their time with their keys. It allocates nothing if there are none. */
+/** Returns the expired values with their keys. It allocates nothing if there are none. */
 export function expiredOf(
   keys: readonly Key[],
   values: readonly (Versioned | null)[],
@@ -54,12 +58,12 @@ export function expiredOf(
 }
 
 /**
- * Holds a read back if any of the items that it has seen is past its time.
+ * Makes a read wait for the head's verdict if any item that it has seen has expired.
  *
- * @returns whether the read was taken. Its answer must be discarded then.
+ * @returns whether the read waits. The caller must then discard its answer.
  */
 export function awaitsVerdict(replica: Replica, read: Answerable, seen: readonly StoredItem[]): boolean {
-  // The rest is a function of its own, because its closures allocate memory as soon as it is called.
+  // The slow path is a separate function, because its closures would allocate memory at every call.
   return seen.length > 0 && holdsBackForExpired(replica, read, seen)
 }
 
@@ -71,7 +75,7 @@ function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly 
   const { request, command, options, verdictAtWallMs } = read
   const isOwn = verdictAtWallMs === undefined ? null : ownKeys(replica)
   if (isOwn !== null && !expired.every(({ key }) => isOwn(key))) {
-    // Nobody may write slots that were given up, so only their next owner can delete the key.
+    // The key is in a slot that this chain has given up, so only the slot's next owner can delete it.
     park(replica, request, notHere(replica))
     return true
   }
@@ -83,8 +87,8 @@ function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly 
 }
 
 /**
- * Ends the page of a scan before its first expired key, if the scan has had a verdict and shows something
- * then. Otherwise it would wait for one expired key after another that moves up into the page.
+ * After a verdict, ends a scan's page before its first expired key, unless the page would be empty. Otherwise
+ * the scan could wait again and again, as further expired keys move into the page.
  */
 export function pageUpToExpired(replica: Replica, read: Answerable, page: Page): Page {
   if (read.verdictAtWallMs === undefined) return page
@@ -93,10 +97,10 @@ export function pageUpToExpired(replica: Replica, read: Answerable, page: Page):
 }
 
 /**
- * Repeats the reads whose verdict has committed, and asks for the next one. Called when an iteration of the
- * event loop ends.
+ * Repeats the reads whose verdict has committed, and sends the next expiry query. Called when an iteration
+ * ends.
  *
- * @param repeat - takes a read as if it arrived now.
+ * @param repeat - handles a read as if it had just arrived.
  */
 export function tendVerdicts(
   replica: Replica,
@@ -118,7 +122,7 @@ export function tendVerdicts(
   }
   repeatDecided()
   ask(replica, out)
-  repeatDecided() // a head has answered itself, and may have had nothing to delete
+  repeatDecided() // the head may just have answered its own query
 }
 
 function ask(replica: Replica, out: Outbox): void {
@@ -143,8 +147,8 @@ export function onExpiryQuery(replica: Replica, from: ServerId, query: ExpiryQue
 }
 
 /**
- * Deletes those of the keys that have expired, as the head. Null: it may not write now, because another replica
- * is about to become the head. The query is repeated, here or at the next head.
+ * At the head, deletes the queried keys that have expired, and returns the verdict. Returns null if this head
+ * may not write now, because it is stepping down. The query is then repeated, here or at the next head.
  */
 function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: Outbox): ExpiryVerdict | null {
   if (!replica.serving) return null
@@ -156,7 +160,7 @@ function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: O
   return { type: 'expiry-verdict', epoch, query, wallMs: replica.wallMs, upTo: replica.log.last }
 }
 
-/** Lets go of reads whose clients have gone, so that they do not fill the queue while the head is dead. */
+/** Drops the reads of disconnected clients, so that they do not fill the queue while the head is down. */
 export function forgetUnwantedReads({ expiry: { verdicts } }: Replica, out: Outbox): void {
   if (verdicts.count > 0) verdicts.keepWanted(({ request }) => out.isWanted?.(request) !== false)
 }

@@ -1,7 +1,7 @@
 /**
  * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
- * (ARCHITECTURE §3.2). The head finds the keys in the background (`expireKeys`), in a write that meets
- * one (`withExpiredKeys`), or when a read asks for its verdict (`expiry-reads.ts`).
+ * (ARCHITECTURE §3.2). The head finds expired keys in the background (`expireKeys`), in a write that reads
+ * one (`withExpiredKeys`), or when a replica asks about one for a read (`expiry-reads.ts`).
  */
 
 import { isExpired } from '../../protocol/commands.ts'
@@ -18,7 +18,7 @@ import { Verdicts } from './verdict-table.ts'
 
 interface KeyExpiry {
   readonly verdicts: Verdicts<WaitingRead>
-  /** The keys that expire before this pair were deleted, or belong to other chains. */
+  /** The cursor in the expiry index. All keys before it were deleted, or belong to other chains. */
   expiryFrom: Due
 }
 
@@ -34,9 +34,9 @@ export const newExpiry = (): KeyExpiry => ({ verdicts: new Verdicts(), expiryFro
 const DUE_PER_PAGE = 128
 
 /**
- * Returns a deletion for each of these distinct keys that has expired. It takes no further key once the
- * budget is spent. It leaves the keys of slots that this chain does not own or has given up: another chain
- * decides about them, and may still show them.
+ * Returns a deletion for each of these distinct keys that has expired, until the budget is spent. It skips
+ * keys in slots that this chain does not own or has given up, because another chain decides about them and
+ * may still return them.
  */
 export function expiredAmong(replica: Replica, keys: Iterable<Key>, budget: Budget): Write[] {
   const { wallMs } = replica
@@ -45,7 +45,7 @@ export function expiredAmong(replica: Replica, keys: Iterable<Key>, budget: Budg
   for (const key of keys) {
     if (isOwn?.(key) === false) budget.skip(key.length)
     else {
-      const newest = newestOf(replica, key) // a dirty version may have replaced, deleted or prolonged it
+      const newest = newestOf(replica, key) // a dirty version may have changed its expiry
       budget.spend(key.length + (newest?.value.length ?? 0))
       if (isExpired(newest, wallMs)) writes.push({ key, value: null, expiresAtWallMs: wallMs })
     }
@@ -54,7 +54,7 @@ export function expiredAmong(replica: Replica, keys: Iterable<Key>, budget: Budg
   return writes
 }
 
-/** Makes one step of background work. @returns whether expired keys are left. */
+/** Runs one step of background work. @returns whether expired keys are left. */
 export function expireKeys(replica: Replica, out: Outbox): boolean {
   const { expiry, store, wallMs } = replica
   const budget = new Budget(replica.limits)
@@ -67,7 +67,7 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
       }
       if (page.length < DUE_PER_PAGE) break
     }
-    // Also pass the index entries that newer versions hide.
+    // Move the cursor up to the current time, so that it also passes index rows that newer versions hide.
     if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at: wallMs }
   }
   const writes = expiredAmong(replica, dueKeys(), budget)
@@ -76,17 +76,18 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
 }
 
 /**
- * Goes back for the keys of a committed entry that expire at a time which expiry has passed. Their time to
- * live was shorter than their commit took, or the clock was set back.
+ * Moves the expiry cursor back if a committed entry has a key that expires before it. This happens if the
+ * time to live was shorter than the commit took, or if the clock was set back.
  */
 export function rewindExpiry(expiry: KeyExpiry, { writes, copied }: Entry): void {
-  if (copied !== undefined) return // copies become this chain's own with a new epoch
+  if (copied !== undefined) return // copied keys are found in the next epoch
   for (const { value, expiresAtWallMs: at } of writes)
     if (at !== 0 && value !== null && at <= expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at }
 }
 
 /**
- * Deletes expired keys that a command has found, in the same entry, so that no replica shows them afterwards.
+ * Adds deletions for the expired keys that a command has found, so that no replica returns them after this
+ * entry.
  */
 export function withExpiredKeys(
   writes: readonly Write[],
@@ -98,7 +99,7 @@ export function withExpiredKeys(
   return [...writes, ...tombstones.map((key) => ({ key, value: null, expiresAtWallMs: wallMs }))]
 }
 
-/** Whether this replica may have to delete a key before even the rarest tick comes. */
+/** Whether this head may have to delete a key before the next tick of an idle server. */
 export function expiresSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica
   if (!isHead(replica)) return false

@@ -2,10 +2,10 @@
 import type { Key, Millis, Seq } from '../../protocol/ids.ts'
 import type { Budget } from '../background/budget.ts'
 
-/** A read, and the keys that it has found past their time. */
+/** A read, and the keys that it has found expired. */
 interface HeldRead<Read> {
   readonly read: Read
-  /** Each key has the size of key and value together, because the head reads both. */
+  /** `bytes` is the size of key and value together, because the head reads both. */
   readonly found: readonly { readonly key: Key; readonly bytes: number }[]
 }
 
@@ -13,11 +13,11 @@ interface ExpiryQuery<Read> {
   readonly id: number
   readonly keys: readonly Key[]
   readonly held: readonly HeldRead<Read>[]
-  /** Null: it has not been sent. */
+  /** When the query was last sent, or null if it has not been sent. */
   sentAt: Millis | null
 }
 
-/** A read goes from `unasked` to `query` to `decided`. At most one query is open. */
+/** The waiting reads. A read moves from `unasked` to `query` to `decided`. At most one query is pending. */
 export class Verdicts<Read> {
   #unasked: HeldRead<Read>[] = []
   #query: ExpiryQuery<Read> | null = null
@@ -36,8 +36,8 @@ export class Verdicts<Read> {
   }
 
   /**
-   * Returns the open query. If there is none, the oldest reads make a new one, as many as the budget allows.
-   * A read that has more keys than that asks for the others when it is repeated.
+   * Returns the pending query. If there is none, it creates one for the oldest reads, as far as the budget
+   * allows. A read with more keys than that asks about the rest when it is repeated.
    */
   query(budget: Budget): ExpiryQuery<Read> | null {
     if (this.#query !== null || this.#unasked.length === 0) return this.#query
@@ -56,7 +56,7 @@ export class Verdicts<Read> {
     return this.#query
   }
 
-  /** Takes the answer to the open query. */
+  /** Records the head's verdict on the pending query. */
   decide({
     query,
     upTo,
@@ -80,7 +80,10 @@ export class Verdicts<Read> {
     return reads
   }
 
-  /** Forgets all queries and verdicts, because the seqs of an older epoch may mean other entries. */
+  /**
+   * Discards all queries and verdicts, so that their reads ask again. The seqs of an older epoch may now
+   * belong to other entries.
+   */
   askAnew(): void {
     const asked = [...this.#decided.flatMap(({ held }) => held), ...(this.#query?.held ?? [])]
     this.#unasked = [...asked, ...this.#unasked]
@@ -94,7 +97,7 @@ export class Verdicts<Read> {
     return this.#unasked.splice(0).map(({ read }) => read)
   }
 
-  /** Forgets the reads that have not been asked for, and for which nobody waits any longer. */
+  /** Drops the reads of disconnected clients, unless they are already part of a query. */
   keepWanted(isWanted: (read: Read) => boolean): void {
     const wanted = this.#unasked.filter(({ read }) => isWanted(read))
     this.#count -= this.#unasked.length - wanted.length

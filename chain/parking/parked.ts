@@ -1,4 +1,7 @@
-/** Requests that wait for the next configuration: until then, nobody can tell who serves them. */
+/**
+ * Parks requests until the next configuration arrives, because only that configuration says which replica
+ * serves them.
+ */
 
 import type { Failure } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
@@ -11,9 +14,15 @@ import { onWrite } from '../write-path.ts'
 export interface ParkedRequest {
   readonly request: RequestId
   readonly since: Millis
-  /** Sends the client to whoever the next configuration names. Nothing has happened here. */
+  /**
+   * The failure that redirects the client if this replica does not serve the request. The request has had no
+   * effect.
+   */
   readonly answer: Failure
-  /** Set if this replica may serve the request later: in the next epoch, or when it has yielded in vain. */
+  /**
+   * Set if this replica may serve the request later: in the next epoch, or if it remains the head after
+   * yielding.
+   */
   readonly again?: ClientRequest
   /** Set if this replica may still answer this read, once `query` has been answered (`slot-reads.ts`). */
   readonly read?: ClientRead
@@ -30,21 +39,21 @@ export function park(replica: Replica, request: RequestId, answer: Failure): voi
   replica.parked.push({ request, since: replica.nowMs, answer })
 }
 
-/** Keeps a whole request, because this replica may serve it soon. */
+/** Parks a whole request, because this replica may serve it soon. */
 export function parkEarly(replica: Replica, again: ClientRequest, answer: Failure): void {
   replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
 }
 
-/** Keeps a read of slots that were given up, until the new chain says that it has not written them. */
+/** Parks a read of slots that were given up, until the target chain confirms that it has not written them. */
 export function parkUnconfirmed(replica: Replica, read: ClientRead, answer: Failure): void {
   const query = replica.slots.queries + 1
   replica.parked.push({ request: read.request, since: replica.nowMs, answer, read, query })
 }
 
-/** Removes the requests that came early, in their order. The caller handles them anew. */
+/** Removes and returns the requests that `parkEarly` has parked, in order. The caller handles them again. */
 export const takeEarly = (replica: Replica): ClientRequest[] => take(replica, ({ again }) => again)
 
-/** Removes the reads that had come when this query was sent. */
+/** Removes and returns the reads that were parked before the query number `answered` was sent. */
 export const takeConfirmed = (replica: Replica, answered: number): ClientRead[] =>
   take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
 
@@ -62,14 +71,14 @@ export function releaseParked(replica: Replica, out: Outbox): void {
   for (const { request, answer } of replica.parked.splice(0)) out.reply(request, answer)
 }
 
-/** Lets clients ask anew if the next configuration does not come. */
+/** Redirects all parked requests if the next configuration does not arrive in time. */
 export function giveUpParked(replica: Replica, out: Outbox): void {
   const [oldest] = replica.parked
   if (oldest !== undefined && replica.nowMs - oldest.since >= replica.limits.stallMs / 2)
     releaseParked(replica, out)
 }
 
-/** Sends away the requests that this replica cannot serve in the new epoch either. */
+/** Redirects the parked requests, except those that this replica may serve in the new epoch. */
 export function releaseUnlessEarly(replica: Replica, out: Outbox): void {
   const released = take(replica, (one) => (one.again === undefined ? one : undefined))
   for (const { request, answer } of released) out.reply(request, answer)
@@ -83,7 +92,10 @@ export function takeUp(replica: Replica, requests: readonly ClientRequest[], out
     else onWrite(replica, asked, out)
 }
 
-/** A parked read may be a cleared one. It begins again, so only the request itself is kept. */
+/**
+ * Converts a parked request to an event. A read starts again from the beginning, so only its original fields
+ * are kept.
+ */
 const eventOf = (asked: ClientRequest): DeferredEvent =>
   'options' in asked
     ? { type: 'read', request: asked.request, command: asked.command, options: asked.options }

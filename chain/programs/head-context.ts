@@ -17,7 +17,7 @@ export class HeadContext implements EvaluationContext, ProgramState {
   readonly session: Seq
   readonly seq: Seq
   readonly keepsResult: boolean
-  /** Keys that were found to have expired; null if there was none. */
+  /** The keys that the command has found expired, or null if there are none. */
   expired: Key[] | null = null
   undeclared: UsedKeys | undefined = undefined
   readonly #replica: Replica
@@ -37,7 +37,7 @@ export class HeadContext implements EvaluationContext, ProgramState {
     return this.#replica.limits
   }
 
-  /** A key whose time has passed counts as absent. */
+  /** Returns the newest version of a key. An expired key counts as absent. */
   newest(key: Key): Versioned | null {
     const newest = newestOf(this.#replica, key)
     if (!isExpired(newest, this.wallMs)) return newest

@@ -15,7 +15,7 @@ declare module '../state.ts' {
   }
 }
 
-/** Runs a program that only reads on the clean store, which stands at `at`. */
+/** Runs a read-only program on the clean store, whose commit point is `at`. */
 export function answerProgram(replica: Replica, read: Answerable, call: Call, at: Seq, out: Outbox): void {
   const used = new UsedKeys(call, replica.config)
   const expired: StoredItem[] = []

@@ -1,7 +1,7 @@
 /**
- * Programs: commands that the chain does not know itself, such as those of Redis. The host of a replica
- * gives a function that runs them. A program that writes runs once, at the head; only its changes travel
- * down the chain. One that reads runs at any replica, at one commit point.
+ * Programs are commands that the chain does not interpret itself, such as those of Redis. The server provides
+ * a function that runs them. A program that writes runs once, at the head, and only its changes travel down
+ * the chain. A read-only program runs at any replica, at one commit point.
  */
 import {
   type Call,
@@ -20,27 +20,33 @@ import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 export interface UndeclaredKeys {
   /** Whether this chain has all slots. */
   readonly isOnlyChain: boolean
-  /** Call this before such a key is read or changed. The run may be discarded for it, and repeated later. */
+  /**
+   * Call this before an undeclared key is read or changed. Because of that key, the run may be discarded and
+   * repeated later.
+   */
   use(key: Key): void
 }
 
-/** The keys as they all stand at one moment. */
+/** The consistent view of the keys that a program runs on. */
 export interface ProgramState {
-  /** Returns the version of a key; null where it is absent, deleted or expired. */
+  /** Returns the version of a key, or null if the key is absent, deleted or expired. */
   newest(key: Key): Versioned | null
   /**
-   * Returns what begins with `prefix` and is greater than `after`, in byte order, at most `limit` items.
+   * Returns at most `limit` items whose keys begin with `prefix` and are greater than `after`, in byte order.
    * It is meant for the parts of collections, which have no expiry of their own.
    */
   newestFrom(options: { prefix: Key; after: Key | null; limit: number }): readonly StoredItem[]
-  /** The version of what the program writes. No other program has the same. */
+  /** The version that the program's writes will get. It is unique to this run. */
   readonly seq: Seq
   readonly wallMs: Millis
-  /** Whether other replicas run the program, too. Then only this state may decide its outcome. */
+  /** Whether other replicas run the program too. Its outcome must then depend only on this state. */
   readonly isRepeated?: true
-  /** Whether this is a read of committed versions. Only then does a version always mean the same value. */
+  /**
+   * Whether the program reads only committed versions. Only then does a version number always identify the
+   * same value.
+   */
   readonly isCommitted?: true
-  /** Absent: the program may use its declared keys alone. */
+  /** If absent, the program may use only its declared keys. */
   readonly undeclared?: UndeclaredKeys | undefined
 }
 
@@ -50,20 +56,20 @@ export interface ProgramOutcome {
 }
 
 /**
- * Runs a program. It must not throw. With `isRepeated` it must depend on its arguments alone: replicas of
- * a quorum all run it, and have to agree.
+ * Runs a program. It must not throw. With `isRepeated` it must be deterministic, because all replicas of a
+ * quorum run it and must agree.
  */
 export type ProgramRunner = (call: Call, state: ProgramState) => ProgramOutcome
 
 const NOTHING: ProgramOutcome = { writes: [], reply: new Uint8Array(0) }
 
-/** Answers every program with an empty reply. A replica whose host knows none has this. */
+/** The default runner, which answers every program with an empty reply. */
 export const noPrograms = (): ProgramOutcome => NOTHING
 
 /**
- * Answers a read with the reply of a program, which runs on the clean store as it stands at `at`.
+ * Runs a read-only program on the clean store, whose commit point is `at`, and returns its reply.
  *
- * @param onExpired - hears of each item that the program has seen although it is past its time.
+ * @param onExpired - called with each expired item that the program has read.
  */
 export function answerCall(
   call: Call,

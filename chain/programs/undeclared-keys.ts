@@ -1,8 +1,8 @@
 /**
  * Keys that a program uses although its call does not declare them, as scripts do (ARCHITECTURE §3.2). They
- * are only known after the run. So the replica checks them then, as it has checked the declared keys before.
- * If the request would have been refused or would have waited, the run is discarded. That is safe, because a
- * run changes nothing by itself: the head has not made an entry yet, and nobody has seen the reply.
+ * are known only after the run, so the replica then applies the same checks as to declared keys. If the
+ * request would have been refused or would have waited, the run is discarded. That is safe, because a run has
+ * no effect by itself: the head has not appended an entry yet, and the reply has not been sent.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Call, Failure, ReadCommand } from '../../protocol/commands.ts'
@@ -12,7 +12,7 @@ import { failure, refuseReadFields } from '../commands/refusals.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { UndeclaredKeys } from './programs.ts'
 
-/** A command that names all keys that a run has used. It is checked in the place of the call. */
+/** A `get` of all keys that a run has used. The checks are applied to it instead of the call. */
 export type AllKeys = Extract<ReadCommand, { type: 'get' }>
 
 /** Collects the undeclared keys of one run. */
@@ -36,17 +36,17 @@ export class UsedKeys implements UndeclaredKeys {
     this.#keys.add(key)
   }
 
-  /** Null: the run has used declared keys only. */
+  /** All keys that the run has used, or null if it has used only declared keys. */
   get all(): AllKeys | null {
     return this.#keys === null ? null : { type: 'get', keys: [...this.#keys] }
   }
 }
 
 /**
- * Refuses a run that has used a bad key, or a key of another chain. That is no `WRONG_CHAIN`: the declared
- * keys are here, so the client would come back.
+ * Refuses a run that has used an invalid key, or a key of another chain. The error is not `WRONG_CHAIN`,
+ * because the declared keys are here and the client would retry here.
  *
- * @param areToCome - whether the chain is about to be told that it has the slots of all these keys.
+ * @param areToCome - whether this chain is about to become the owner of the slots of all these keys.
  */
 export function refuseUsed(
   all: AllKeys,

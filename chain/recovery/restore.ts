@@ -1,4 +1,4 @@
-/** Recovery makes a replica's state again from its write-ahead log and its store. */
+/** Rebuilds a replica's state from its write-ahead log and its store after a restart. */
 import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import {
   asMillis,
@@ -28,13 +28,13 @@ interface Replayed {
 }
 
 /**
- * Fills a fresh replica from `records`, in the order in which they were persisted. Entries above the last
- * known commit come back dirty: a rejoiner drops them, and the last serving member keeps them (trap 10). If
- * log and store do not fit together, as after a snapshot that was cut short, the replica comes back empty, so
- * that it cannot seed a chain.
+ * Restores a new replica from `records`, which are in the order in which they were written. Entries above the
+ * last known commit point are restored as dirty. A replica that joins again drops them, and the last serving
+ * member keeps them (trap 10). If log and store do not match, as after an interrupted snapshot, the replica
+ * starts empty, so that it cannot restart a chain.
  *
- * Everything that comes back counts as durable. The caller must therefore sync log and store before, because
- * a process that was killed leaves data behind that is in no disk yet.
+ * Everything that is restored counts as durable. So the caller must sync log and store first, because a
+ * killed process may have left data that is only in the page cache.
  */
 export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, out: Outbox): void {
   const replayed = replay(records)
@@ -54,7 +54,7 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
   let clean = Math.min(replayed.commit.seq, log.last)
   if (unreadable !== null && (unreadable.seq > applied.seq || !fits)) {
     replica.unreadable = { ...unreadable, server: null, times: 1, atMs: replica.nowMs }
-    // If it were applied, the store would pass for a whole copy the next time.
+    // Do not apply the unreadable entry's placeholder, or the store would look complete at the next restart.
     clean = Math.min(clean, unreadable.seq - 1)
   }
   while (log.commit.seq < clean) store.apply(log.commitNext())
@@ -100,8 +100,8 @@ function replay(records: Iterable<LogRecord>): Replayed {
 }
 
 /**
- * Puts empty entries in place of those that shared a record with an unreadable one, so that all later entries
- * keep their seq.
+ * Inserts empty entries for those that were lost in the same record as an unreadable entry, so that later
+ * entries keep their seqs.
  */
 function fillGap(entries: Entry[], before: Seq): void {
   const last = entries.at(-1)
@@ -128,8 +128,8 @@ function appendReplayed(
   const last = entries.at(-1) ?? first
   if (last.seq <= applied.seq) {
     log.reset(applied)
-    // The log may end before the store does, because a joiner applies what committed elsewhere before its own
-    // log is synced. The next entry does not follow the last one in the log then.
+    // The log may end before the store does, because a joiner applies committed entries before its own log is
+    // synced. Write a `reset` record then, because the next entry will not follow the log's last one.
     if (last.seq < applied.seq) persistRewrite(replica, { type: 'reset', to: applied }, out)
     return true
   }
@@ -144,7 +144,9 @@ function appendReplayed(
   return true
 }
 
-/** Whether the log begins right after what the store has applied. */
+/**
+ * Restores a log that begins directly after the store's position. @returns false if it does not begin there.
+ */
 function joinsApplied({ log }: Replica, entries: readonly Entry[], applied: Position): boolean {
   const first = entries[0]
   if (first?.seq !== applied.seq + 1 || first.epoch < applied.epoch) return false

@@ -3,8 +3,8 @@ import type { LogRecord, Outbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
- * Voids entries in the log on the disk. From here on, only a sync that includes this record proves anything
- * about them.
+ * Writes a `truncate` or `reset` record to the write-ahead log. From now on, only a sync that includes this
+ * record counts.
  */
 export function persistRewrite(
   replica: Replica,

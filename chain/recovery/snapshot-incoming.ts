@@ -1,6 +1,5 @@
 /**
- * Receives a snapshot: pages of the source's clean store, while the entries after it already arrive (trap
- * 14).
+ * Receives a snapshot: pages of the sender's clean store. Newer entries arrive at the same time (trap 14).
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
@@ -14,8 +13,8 @@ type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
 
 /**
- * Forgets the own state, because the predecessor's counts. Until the snapshot is whole and on the disk, a
- * restart finds an incomplete one and forgets that, too.
+ * Starts to receive a snapshot, and discards this replica's own state. If the replica restarts before the
+ * snapshot is complete and durable, it discards the incomplete snapshot too.
  */
 export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, out: Outbox): void {
   const { upstream } = replica
@@ -34,14 +33,14 @@ export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, 
     flushing: false,
     progressAt: replica.nowMs,
   }
-  if (replica.reportState === 'synced') replica.reportState = 'member' // no longer
+  if (replica.reportState === 'synced') replica.reportState = 'member' // it is no longer caught up
   persistRewrite(replica, { type: 'reset', to: from }, out)
 }
 
 /**
- * Stores a page. It was read when it was sent, so it may hold versions newer than `from`. That does no harm:
- * the link brings it before every entry that committed after the reading, and the store skips a write that is
- * older than the version it has. So the entries, applied over the pages, end in the source's state.
+ * Stores a snapshot page. The page was read when it was sent, so it may have versions newer than `from`. That
+ * is safe: it arrives before every entry that committed after it was read, and the store skips a write that
+ * is older than the stored version. So pages and entries together produce the sender's state.
  */
 export function storePage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
   for (const item of message.items) replica.store.putSnapshotItem(item)
@@ -52,7 +51,7 @@ export function storePage(replica: Replica, incoming: IncomingSnapshot, message:
   if (message.done) incoming.upTo = message.upTo
 }
 
-/** Flushes the store once all pages are in and the entries that complete them are applied. */
+/** Flushes the store once all pages have arrived and the entries that complete them have been applied. */
 export function advanceIncoming(replica: Replica, out: Outbox): void {
   const { incoming, log } = replica
   if (incoming === null || incoming.upTo === null || incoming.flushing || log.commit.seq < incoming.upTo)
@@ -63,7 +62,7 @@ export function advanceIncoming(replica: Replica, out: Outbox): void {
   out.flushStore()
 }
 
-/** Completes the snapshot: it would survive a power cut now, so the replica is whole. */
+/** Completes the snapshot once it is durable. */
 export function onStoreFlushed(replica: Replica, out: Outbox): void {
   replica.flushesPending = Math.max(0, replica.flushesPending - 1)
   if (replica.incoming?.flushing !== true || replica.flushesPending > 0) return

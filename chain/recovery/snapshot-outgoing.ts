@@ -21,8 +21,8 @@ type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
 export function beginOutgoing(replica: Replica): OutgoingSnapshot {
   return {
-    // The number is unique in an incarnation of this server. The receiver keeps it with the server's
-    // incarnation.
+    // The number is unique within one incarnation of this server, so the receiver stores the incarnation with
+    // it.
     transfer: ++replica.transfers,
     sent: { key: null, keysDone: false, session: asSessionId(0), result: null },
     sentLast: false,
@@ -45,7 +45,7 @@ export function rewindOutgoing(snapshot: OutgoingSnapshot): void {
   snapshot.nextPage = 0
 }
 
-/** Sends the next pages. Called when an iteration ends, behind that iteration's entries. */
+/** Sends the next pages. Called when an iteration ends, after that iteration's entries were sent. */
 export function pumpSnapshot(replica: Replica, out: Outbox): void {
   const { downstream, config, limits } = replica
   const snapshot = downstream?.snapshot ?? null
@@ -76,13 +76,19 @@ export function pumpSnapshot(replica: Replica, out: Outbox): void {
   }
 }
 
-/** While clients use this replica, one page is on the way at a time, and their time follows it. */
+/**
+ * Whether another page may be sent. While clients use this replica, only one page is in flight, and a pause
+ * follows each page.
+ */
 function mayCopy({ nowMs, limits }: Replica, snapshot: OutgoingSnapshot): boolean {
   if (snapshot.isBusy && (nowMs < snapshot.pausedUntil || snapshot.unconfirmed.length > 0)) return false
   return hasRoom(snapshot, limits)
 }
 
-/** Requests that this replica has taken part in. Copying must not hold them up. */
+/**
+ * A counter of the reads and writes that this replica has handled. If it changes, clients are using the
+ * replica.
+ */
 const requestsOf = ({ counters, log }: Replica): number =>
   counters.localReads + counters.versionQueryReads + counters.barrierReads + log.last
 
@@ -90,8 +96,8 @@ const requestsOf = ({ counters, log }: Replica): number =>
 const PAUSE_MS_MAX = 500
 
 /**
- * Leaves time to the clients after a page. The time until it was confirmed tells what a page costs: at this
- * server, on the network, and at the joiner, which may run on the same machine.
+ * Computes the pause after a page, which leaves time for clients. The page's round-trip time measures its
+ * cost at this server, on the network, and at the joiner, which may run on the same machine.
  */
 function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentPage): void {
   const { nowMs, limits } = replica
@@ -100,7 +106,10 @@ function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentPage
   snapshot.pausedUntil = asMillis(nowMs + Math.min(pauseMs, PAUSE_MS_MAX))
 }
 
-/** A page is as large as its last value or result makes it, so fewer large ones may be on the way. */
+/**
+ * Whether another page may be in flight. Bytes are limited too, because one large value can make a page very
+ * large.
+ */
 function hasRoom({ unconfirmed }: OutgoingSnapshot, limits: ChainLimits): boolean {
   return (
     unconfirmed.length < limits.snapshotPagesInFlight && pagesBytes(unconfirmed) < limits.inFlightBytesMax
@@ -125,7 +134,7 @@ interface Page {
 function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: number): Page {
   const from = snapshot.sent
   if (from.keysDone) return sessionsPage(store, from, bytesMax)
-  // Only the first confirmed page shows whether clients use this replica.
+  // Assume that clients use this replica until the first page has been confirmed.
   const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
   const { items, more } = scanBounded(store, {
     prefix: asKey(''),
@@ -138,13 +147,12 @@ function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: numbe
 }
 
 const ITEMS_PER_PAGE = 2048
-/** Clients wait while a page is read, so its size adds to their slowest requests. */
+/** Pages are smaller while clients use the replica, because their requests wait while a page is read. */
 const ITEMS_WHILE_BUSY = 512
 
 /**
- * Fills a page with client sessions. Results are as large as the values in them, and those of one session may
- * exceed a page, or even a frame. So a page ends with the result that makes it reach `bytesMax`, even inside
- * a session.
+ * Fills a page with client sessions. The results of one session contain values, and may exceed a page or even
+ * a frame. So a page ends with the result at which it reaches `bytesMax`, even in the middle of a session.
  */
 function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number): Page {
   const sessions: SnapshotSession[] = []
@@ -159,7 +167,7 @@ function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number)
       bytes += part.bytes
       session = record.session
       result = part.next
-      // The session has ended since its first results were sent.
+      // The session has expired since its first results were sent.
     } else result = null
   }
   const isLast = result === null && store.sessionsAfter(session, 1).length === 0
@@ -167,8 +175,8 @@ function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number)
 }
 
 /**
- * Returns the results after `after`, up to the one that makes them reach `bytesMax`. `next` is null if none
- * is left.
+ * Returns a session's results after seq `after`, until they reach `bytesMax`. `next` is null if no results
+ * are left.
  */
 function partOf(record: SessionRecord, after: Seq, bytesMax: number) {
   const { session, owner, lastSeq } = record
@@ -182,15 +190,16 @@ function partOf(record: SessionRecord, after: Seq, bytesMax: number) {
   }
   const origins = left.slice(0, count)
   const next = count < left.length ? (origins.at(-1)?.seq ?? null) : null
-  // Name no more than was sent, because the receiver skips entries up to `lastSeq`.
+  // `lastSeq` must not exceed what was sent, because the receiver skips entries up to it.
   return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
 }
 
 const SESSION_BYTES = 32
 
 /**
- * Adds a received part to what the receiver holds of a session. Earlier parts, and entries that were applied
- * between them, stay. `answeredBelow` tells what the source has forgotten, as it does in an entry.
+ * Merges a received part of a session into the receiver's record. Results from earlier parts, and from
+ * entries applied meanwhile, are kept. Results below a later `answeredBelow` are dropped, as they are by an
+ * entry.
  */
 export function withPart(held: SessionRecord | null, part: SnapshotSession): SessionRecord {
   if (held === null) return part
@@ -206,7 +215,7 @@ export function withPart(held: SessionRecord | null, part: SnapshotSession): Ses
   return { session: part.session, owner: part.owner, lastSeq, origins: origins.reverse() }
 }
 
-/** Scans until `bytesMax` bytes are gathered, because values may be large. */
+/** Scans up to `limit` items or `bytesMax` bytes, and reports whether more keys follow. */
 export function scanBounded(
   store: CleanStore,
   options: { prefix: Key; after: Key | null; limit: number; bytesMax: number },

@@ -10,23 +10,26 @@ export interface SnapshotCursor {
   readonly keysDone: boolean
   /** The last client session that was sent. */
   readonly session: SessionId
-  /** The session's results were sent up to this seq, and more follow; null: all were sent. */
+  /** If that session was sent only in part, the seq of its last result that was sent. Otherwise null. */
   readonly result: Seq | null
 }
 
-/** A snapshot on its way to the successor. */
+/** A snapshot that is being sent to the successor or joiner. */
 export interface OutgoingSnapshot {
   readonly transfer: number
   sent: SnapshotCursor
   sentLast: boolean
   nextPage: number
-  /** Each page has the cursor before it: after a break, sending begins there again. */
+  /**
+   * The pages in flight. Each has the cursor from before it, so that sending can resume there after a broken
+   * link.
+   */
   unconfirmed: SentPage[]
-  /** Whether clients used this replica while the last confirmed page was on its way. */
+  /** Whether clients used this replica while the last confirmed page was in flight. */
   isBusy: boolean
-  /** The next page is not sent before this time, which belongs to the clients. */
+  /** The next page is not sent before this time, which leaves time for clients. */
   pausedUntil: Millis
-  /** During such a pause, new entries are gathered until this time. */
+  /** During a pause, new entries are batched until this time. */
   gathersUntil: Millis
 }
 
@@ -35,13 +38,13 @@ export interface SentPage {
   readonly before: SnapshotCursor
   readonly bytes: number
   readonly sentAt: Millis
-  /** Number of requests that this replica had answered by then. */
+  /** The value of `requestsOf` when the page was sent. */
   readonly requests: number
 }
 
 /**
- * A snapshot that is being received. Until it is whole and on the disk, nothing here is durable, clean or
- * servable.
+ * A snapshot that is being received. Until it is complete and on the disk, the replica reports nothing as
+ * durable and does not serve.
  */
 export interface IncomingSnapshot {
   readonly transfer: number

@@ -1,14 +1,12 @@
-/**
- * Messages and entries that this replica cannot read. They must not be sent again for ever without a way out.
- */
+/** Handles messages and entries that this replica cannot decode, so that they are not resent forever. */
 import { NO_SEQ, type ServerId } from '../../protocol/ids.ts'
 import type { Outbox, Unreadable } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
- * Notes something unreadable. It may arrive whole the next time, so the first failure only breaks the link.
- * After the second one, this replica says nothing more to that neighbour until the configuration changes: an
- * operator decides which of the two goes.
+ * Records a decoding failure. The first failure only breaks the link, because the data may arrive intact next
+ * time. After the second one, this replica does not link to that neighbour until the configuration changes.
+ * An operator then decides which of the two servers to remove.
  */
 export function noteUnreadable(
   replica: Replica,
@@ -22,7 +20,7 @@ export function noteUnreadable(
   if (times === 2) out.note(`${unreadableText(replica)}: has no link to it until the configuration changes`)
 }
 
-/** Forgets a single failure that has not come again. */
+/** Forgets a single failure that has not happened again within `stallMs`. */
 export function forgetUnreadable(replica: Replica): void {
   const { unreadable, nowMs, limits } = replica
   if (unreadable?.times === 1 && unreadable.server !== null && nowMs - unreadable.atMs >= limits.stallMs)
@@ -32,11 +30,11 @@ export function forgetUnreadable(replica: Replica): void {
 export const hasGivenUp = ({ unreadable }: Replica, server: ServerId): boolean =>
   unreadable !== null && unreadable.server === server && unreadable.times > 1
 
-/** Whether its own log holds an unreadable entry, so that it is no whole copy. */
+/** Whether the replica's own log has an unreadable entry, so that its data is incomplete. */
 export const isDamaged = ({ unreadable }: Replica): boolean =>
   unreadable !== null && unreadable.server === null
 
-/** Describes what the replica cannot read; null: it can read everything. */
+/** Describes what the replica cannot decode, or returns null if there is no such problem. */
 export function unreadableText({ unreadable }: Pick<Replica, 'unreadable'>): string | null {
   if (unreadable === null) return null
   const what = unreadable.seq === NO_SEQ ? 'a message' : `entry ${unreadable.seq}`

@@ -10,16 +10,17 @@ import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 type PageOptions = Parameters<typeof scanBounded>[1]
 type Page = ReturnType<typeof scanBounded>
 
-/** Keys of other chains that one page of a client's scan passes at most. A move may have copied millions. */
+/** Most keys of other chains that one page of a client's scan skips. A slot move may have copied millions. */
 export const SKIPPED_MAX = 2048
-/** Keys that are read at a time among those of other chains. */
+/** Number of keys that are read at a time while keys of other chains are skipped. */
 const SKIPPED_AT_ONCE = 512
 
 /**
  * Returns a page of keys as clients see them.
  *
- * @param options.isOwn - tells the keys of this chain from those of moves. Default: all are its own.
- * @param options.skippedMax - after so many of those, the page ends empty at `skippedTo`. Default: never.
+ * @param options.isOwn - whether a key belongs to this chain and not to a slot move. Default: all do.
+ * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
+ * returned. Default: no limit.
  */
 export function pageOf(
   store: CleanStore,
@@ -33,28 +34,28 @@ export function pageOf(
     const last = page.items.at(-1)
     if (own.length > 0 || !page.more || last === undefined)
       return { items: own.slice(0, range.limit), more: page.more || own.length > range.limit }
-    // A page that has ended early, for its bytes, counts as a full one.
+    // A page that has ended early because of its size counts as a full one.
     skipped += Math.max(page.items.length, SKIPPED_AT_ONCE)
     if (skipped >= skippedMax) return { items: [], more: true, skippedTo: last.key }
     page = pageWithoutParts(store, { ...range, after: last.key, limit: SKIPPED_AT_ONCE })
   }
 }
 
-/** Leaves out the parts of collections, unless they are asked for. */
+/** Scans without the parts of collections, unless the prefix asks for them. */
 function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
   const page = scanBounded(store, options)
   const hidden = isReserved(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReserved(key))
   if (hidden < 0) return page
-  // All reserved keys lie side by side.
+  // All reserved keys are adjacent, so one jump skips them.
   return hidden === 0
     ? pageWithoutParts(store, { ...options, after: AREA_END })
     : { items: page.items.slice(0, hidden), more: true }
 }
 
 /**
- * Returns a page of keys in which dirty versions stand before clean ones.
+ * Returns a page of keys in which dirty versions replace clean ones.
  *
- * @param dirtyOf - returns the dirty version of a key that is to be shown; null for the clean one.
+ * @param dirtyOf - returns the dirty version to use for a key, or null to use the clean one.
  */
 export function newestPage(
   replica: Replica,
@@ -75,8 +76,8 @@ export function newestPage(
   const hiddenMax = found.size
   let present: StoredItem[] = []
   let more = true
-  // One pass is enough unless dirty tombstones hide all that was read: an empty page has no last key to go on
-  // from.
+  // Repeat only if dirty deletions hide every key that was read, because an empty page has no last key to
+  // continue from.
   for (let from = after; more && present.length === 0; ) {
     const range = { prefix, after: from, limit: limit + hiddenMax, bytesMax }
     const clean = pageOf(replica.store, { isOwn, skippedMax, ...range })
@@ -95,9 +96,9 @@ export function newestPage(
 }
 
 /**
- * Returns dirty keys, among them all that begin with `prefix`. If these are parts of a collection, the
- * entries that have written its root name them all. So a scan in a collection does not go through the writes
- * of others.
+ * Returns a set of dirty keys that includes all with this prefix. For the parts of a collection, it reads
+ * only the entries that wrote the collection's root. So a scan of one collection does not visit unrelated
+ * writes.
  */
 function dirtyKeysNear(log: Log, prefix: Key): Iterable<Key> {
   const part = partIn(prefix)

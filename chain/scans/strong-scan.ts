@@ -6,7 +6,7 @@ import { ownKeyCount, ownKeys } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import { pageOf, SKIPPED_MAX } from './newest-page.ts'
 
-/** Answers a scan with one page of the clean store, which stands at `at`. */
+/** Answers a scan with one page of the clean store, whose commit point is `at`. */
 export function answerScan(
   replica: Replica,
   read: Answerable,

@@ -5,8 +5,8 @@ import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { Log } from '../log.ts'
 
 /**
- * An index of what the dirty entries of a log do to client sessions. Only the head needs it, so it is brought
- * up to date when somebody asks.
+ * An index of the changes that dirty entries make to client sessions. Only the head needs it, so it is
+ * updated lazily.
  */
 export class DirtySessions {
   /** The dirty entries up to this seq are in the index. */
@@ -94,7 +94,7 @@ export class DirtySessions {
   }
 }
 
-/** Changes a sum. The map holds no sum that is zero. */
+/** Adds `amount` to a sum in a map, and deletes the sum if it becomes zero. */
 function addTo<Name>(
   sums: Map<Name, number> | ShortLivedMap<Name, number>,
   name: Name,

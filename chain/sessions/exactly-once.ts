@@ -1,6 +1,6 @@
 /**
- * Client sessions make each write happen exactly once (ARCHITECTURE §3.2). A write names its session and its
- * number. Its entry carries both and the result, so every later head can answer a retry.
+ * Client sessions make each write happen exactly once (ARCHITECTURE §3.2). A write carries its session and
+ * its request number. Its entry stores both with the result, so every later head can answer a retry.
  */
 
 import { OPERATORS } from '../../protocol/access.ts'
@@ -17,8 +17,9 @@ import { refuseFullSession } from './quotas.ts'
 import { dirtySessionsOf } from './session-state.ts'
 
 /**
- * Exactly once (trap 13): if the request's entry has committed, the request gets the first result again; if
- * the entry is dirty, the request waits for it. @returns false for a new request.
+ * Answers a retried write (trap 13). If the request's entry has committed, the retry gets the stored result.
+ * If the entry is dirty, the retry waits for its commit. @returns false for a new request that may be
+ * executed.
  */
 export function answerRetry(
   replica: Replica,
@@ -33,7 +34,7 @@ export function answerRetry(
   // Rule: borrowed-sessions
   const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)
   if (dirtySessions.isExpiring(session) || sessionOwner !== owner) {
-    // All cases get the same answer, so that nobody learns which sessions others have.
+    // Give the same reply in all these cases, so that a user cannot discover other users' sessions.
     const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or never was yours`
     answerBehindEntry(replica, write, failure('SESSION_EXPIRED', message), out)
     return true
@@ -57,8 +58,8 @@ export function answerRetry(
     out.reply(request, first)
     return true
   }
-  // Look at the highest number that any request has told: one that was delayed on its way knew less than
-  // later ones.
+  // Compare with the session's highest `answeredBelow`, not the request's own: a delayed request has an
+  // outdated value.
   if (requestNumber >= (results?.answeredBelow ?? 0)) {
     const refusal = refuseFullSession(replica, identity, results)
     if (refusal !== null) out.reply(request, refusal)
@@ -70,8 +71,8 @@ export function answerRetry(
 }
 
 /**
- * Answers a refusal only after an entry has committed: a deposed head does not know the sessions opened
- * since.
+ * Sends a refusal only after an empty entry has committed. That proves that this is still the head: a
+ * replaced head would not know newer sessions.
  */
 function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: Outbox): void {
   if (holdsWritesBack(replica)) return holdBack(replica, write)
@@ -79,7 +80,7 @@ function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure
   answerOnCommit(replica, replica.log.last, { request: write.request, result: answer })
 }
 
-/** Returns what an entry says about the request that caused it; null if the write has no session. */
+/** Returns the origin that an entry stores for its request, or null if the write has no session. */
 export function originOfWrite({ identity }: ClientWrite, result: WriteResult): Origin | null {
   // Rule: forgets-never
   return identity === null ? null : originOf(identity, result)

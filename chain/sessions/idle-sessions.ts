@@ -5,15 +5,16 @@ import type { Replica } from '../state.ts'
 import { appendAtHead } from '../write-path.ts'
 import { sessionIdleMsOf } from './quotas.ts'
 
-/** The store copies a reference to each result of a session. */
+/** The budget cost of one result: the store copies a reference to it. */
 const RESULT_BYTES = 8
 
 /**
- * Makes one step in the search for client sessions that have been silent for too long. A new head gives every
- * session its full time again. The id of an ended session never comes back, so no request is taken twice.
+ * Runs one step of the search for idle client sessions. A new head restarts the timeout of every session. The
+ * id of an expired session is never reused, so no request is executed twice.
  *
- * @param after - `next` of the step before; null: the search begins.
- * @returns the sessions to end, and where to go on; null: the search is over.
+ * @param after - `next` of the previous step, or null to begin a search.
+ * @returns the sessions to expire, and the cursor for the next step, which is null when the search is
+ * complete.
  */
 export function idleSessions(
   {
@@ -42,7 +43,7 @@ export function idleSessions(
   return { idle, next }
 }
 
-/** Ends client sessions by an entry, as it is done for keys. */
+/** Appends an entry that expires idle client sessions. @returns whether the search continues. */
 export function endIdleSessions(replica: Replica, out: Outbox): boolean {
   const { clientSessions, store, limits, nowMs } = replica
   if (clientSessions.searchAfter === null) {

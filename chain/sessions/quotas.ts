@@ -1,7 +1,7 @@
 /**
- * Divides the room for client sessions among their owners. Sessions and their results cost memory at every
- * replica, so there is a bound. Without shares, one user could take all of it, and no new client of anybody
- * else could write.
+ * Divides the memory for client sessions among users. Sessions and their results use memory at every replica,
+ * so there is a limit. Without quotas, one user could use all of it, and no new client of another user could
+ * write.
  */
 
 import { OPERATORS } from '../../protocol/access.ts'
@@ -14,22 +14,25 @@ import type { Replica } from '../state.ts'
 import type { CleanStore, SessionResults } from '../store/clean-store.ts'
 import { dirtySessionsOf } from './session-state.ts'
 
-/**
- * A user may take this fraction of what the others have left, so there is always something left for one more
- * user.
- */
+/** A user may have one tenth of what the other users leave free, so some always remains for a new user. */
 const USERS_SHARE = 10
 
-/** @param own - what this owner has. @param all - what everybody has. @param max - what there is. */
+/**
+ * Returns an owner's quota.
+ *
+ * @param own - the owner's usage.
+ * @param all - the usage of all owners.
+ * @param max - the limit.
+ */
 export function shareOf(owner: string, own: number, all: number, max: number): number {
   const left = Math.max(0, max - (all - own))
   return owner === OPERATORS ? left : Math.ceil(left / USERS_SHARE)
 }
 
 /**
- * Returns how long a session of this owner may be idle. The time is short for an owner who has more than half
- * of his share: restarted programs leave sessions behind, and he would otherwise wait an hour for new ones. A
- * request that is repeated after that time hears that its session has expired; it never happens twice.
+ * Returns the idle timeout for an owner's sessions. It is short if the owner uses more than half of the
+ * quota: restarted applications leave sessions behind, and would otherwise wait an hour for new ones. A
+ * request that is retried after the timeout fails with an expired session, and is never executed twice.
  */
 export function sessionIdleMsOf(owner: string, store: CleanStore, limits: ChainLimits): number {
   const [own, all] = [store.sessionUse(owner), store.sessionUse()]
@@ -41,7 +44,7 @@ export function sessionIdleMsOf(owner: string, store: CleanStore, limits: ChainL
 
 const CROWDED = 60
 
-/** Refuses to open a session for an owner who has used up his share. */
+/** Refuses to open a session if the owner's quota is used up. */
 export function refuseSession(replica: Replica, command: WriteCommand, owner: string): Failure | null {
   if (command.type !== 'open-session') return null
   const { chain, store, limits } = replica
@@ -56,9 +59,9 @@ export function refuseSession(replica: Replica, command: WriteCommand, owner: st
 }
 
 /**
- * Every replica keeps these results, and a snapshot carries those of one session in one page. The lowest
- * request that its client has no answer to is never refused: all others may have been answered, and only its
- * own answer, or its own entry, lets them be forgotten.
+ * Refuses a write if its session already stores too many results, which every replica must keep. The client's
+ * oldest unanswered request is never refused: all later ones may have been answered, and their results can be
+ * dropped only after it.
  */
 export function refuseFullSession(
   replica: Replica,
@@ -78,9 +81,9 @@ export function refuseFullSession(
 }
 
 /**
- * Bounds the results that are kept for all sessions of one owner. There is one exception: a request that lets
- * all earlier results of its session be forgotten is taken if its own result is no larger than they are.
- * Otherwise a client that is refused could never say that it has its results.
+ * Limits the size of the results stored for all sessions of one owner. There is one exception: a request that
+ * confirms all earlier results of its session is accepted if its own result is no larger than they are.
+ * Otherwise a refused client could never confirm its results.
  */
 export function refuseResult(
   { store, limits, chain }: Replica,

@@ -4,13 +4,13 @@ import { DirtySessions } from './dirty-sessions.ts'
 
 /** What a head knows of client sessions, beyond the results in its store. */
 interface ClientSessions {
-  /** Read it through `dirtySessionsOf`. */
+  /** The index of dirty entries. Read it through `dirtySessionsOf`, which updates it. */
   readonly dirty: DirtySessions
-  /** When the head last heard each session. */
+  /** When the head last received a request of each session. */
   readonly heard: Map<SessionId, Millis>
   /** When the last search for idle sessions began. */
   searchedAt: Millis
-  /** The session after which that search goes on; null: none is under way. */
+  /** The session after which the search continues, or null if no search is in progress. */
   searchAfter: SessionId | null
 }
 
@@ -23,8 +23,8 @@ declare module '../state.ts' {
 export const newClientSessions = (): ClientSessions => ({
   dirty: new DirtySessions(),
   heard: new Map(),
-  // It must not begin as a small integer. Its first fraction, a minute later, would change the layout of this
-  // object, and Node.js would compile the write path again while clients wait.
+  // Start with a fraction, not an integer. Otherwise the first real time would change the object's layout,
+  // and Node.js would recompile the write path while clients wait.
   searchedAt: asMillis(0.5),
   searchAfter: null,
 })

@@ -1,7 +1,7 @@
 /**
- * Keeps a client's pipelined writes in their order (PROTOCOL, "The order of writes"). A write names the
- * writes of its session that must precede it, and gets an entry only behind theirs. So it does not matter why
- * one of those is missing: it may have been refused, parked or lost, or have gone to another head.
+ * Keeps a client's pipelined writes in order (PROTOCOL, "The order of writes"). A write names the writes of
+ * its session that must precede it, and is appended only after them. This works whatever the reason why an
+ * earlier write is missing: it may have been refused, parked, lost, or sent to another head.
  */
 
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
@@ -11,7 +11,7 @@ import { failure } from '../commands/refusals.ts'
 import type { Replica } from '../state.ts'
 import { dirtySessionsOf } from './session-state.ts'
 
-/** Refuses a write unless the log of this head has all the writes that it follows, committed or not. */
+/** Refuses a write unless this head has all writes that must precede it, committed or not. */
 // Rule: write-overtakes
 export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | null): Failure | null {
   if (identity?.after === undefined) return null
@@ -26,12 +26,12 @@ export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | n
 }
 
 /**
- * Refuses a write unless each write that it follows has been carried out here.
+ * Refuses a write unless every write that must precede it has been executed here.
  *
- * A result that is forgotten does not count, and neither does the entry of a `settle`: in both cases the
- * client may have given the earlier write a new number, and that write may still be to come.
+ * A dropped result does not count as executed, and neither does the entry of a `settle`. In both cases the
+ * client may have resent the earlier write under a new number, and it may still arrive.
  *
- * @param resultOf - returns the logged result of a request of the same session; null: there is none.
+ * @param resultOf - returns the logged result of a request of the same session, or null if there is none.
  */
 export function refuseUnlessLogged(
   { session, requestNumber, after }: RequestIdentity,

@@ -1,7 +1,7 @@
 /**
- * Ownership of slots (ARCHITECTURE §3.4). The configuration decides who has a slot. There is one exception:
- * between the entry by which a chain gives slots up and the configuration that says who has them then, nobody
- * writes them. Writes wait for that configuration here. Reads go on (`slot-reads.ts`).
+ * Ownership of slots (ARCHITECTURE §3.4). The configuration decides which chain owns a slot, with one
+ * exception. After a chain has appended the entry that gives up slots, no chain writes them until a new
+ * configuration names their owner. Writes wait for that configuration here. Reads continue (`slot-reads.ts`).
  */
 
 import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
@@ -45,11 +45,11 @@ export function touchesGiven(replica: Replica, command: Command): boolean {
 }
 
 /**
- * Returns the version at which this replica answers a read of slots that it gives up; null: the read waits.
+ * Returns the version for a read of slots that this chain is giving up, or null if the read must wait.
  *
- * It counts as a read just before the entry that gives the slots up, so a client that follows the changes
- * from there still meets that entry. A scan has no such version. Once that entry has committed, a read that
- * also names other slots has none either.
+ * The read counts as made just before the entry that gives up the slots. So a client that watches for changes
+ * from that version still sees that entry. A scan has no such version. Once that entry has committed, neither
+ * has a read that also names other slots.
  */
 function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
   const given = newestGiven(replica)
@@ -59,15 +59,15 @@ function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
   return asSeq(versionGiven(replica) - 1)
 }
 
-/** The version of the entry that gave the slots up: nothing in them has a greater one. */
+/** Returns the version of the entry that gave up the slots. No key in those slots has a higher version. */
 export const versionGiven = (replica: Replica): Seq =>
   replica.store.get(GIVEN_KEY)?.version ?? committedVersion(replica)
 
 /**
- * Answers a request if this chain does not own all of its slots, or gives some of them up.
+ * Refuses or parks a request if this chain does not own all of its slots, or is giving some of them up.
  *
- * @param command - names the keys. After the run of a program, these are all that it has used.
- * @returns whether the request was taken: it was refused, or waits for the next configuration.
+ * @param command - names the keys. After a program has run, these are all keys that it has used.
+ * @returns whether the request was refused or parked.
  */
 export function refusedForSlots(
   replica: Replica,
@@ -82,7 +82,9 @@ export function refusedForSlots(
   return true
 }
 
-/** Refuses a request for slots that this chain does not own, or lets it wait if they are about to come. */
+/**
+ * Refuses a request for slots that this chain does not own, or parks it if the chain is about to own them.
+ */
 function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, command: Command): boolean {
   const { request } = asked
   const { config } = replica
@@ -100,8 +102,8 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, c
 }
 
 /**
- * Returns the version that a read of the clean store stands for. Null: the read was refused for its slots, or
- * waits for the next configuration or for an answer of the chain that takes them over.
+ * Returns the version that a read of the clean store reports. Returns null if the read was refused because of
+ * its slots, or waits for the next configuration or for a reply from the target chain.
  */
 export function versionToRead(
   replica: Replica,
@@ -122,8 +124,8 @@ export function versionToRead(
 }
 
 /**
- * Whether this chain holds all of these slots, and only waits to be told that they are its own. The client
- * may have heard of it before. If it were sent back, it would be sent here again.
+ * Whether this chain has copied all these slots, and only waits for the configuration that makes it their
+ * owner. The client may have seen that configuration first, so a redirect would only send it here again.
  */
 export function areToCome({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
   const move = config?.moving
@@ -135,8 +137,8 @@ export const notHere = ({ chain }: Replica): Failure =>
   failure('WRONG_CHAIN', `${chain} does not have all of these slots; ask for a newer map`)
 
 /**
- * Returns a function that tells the stored keys of this chain from copies for a move and leftovers of one.
- * Null: all are its own.
+ * Returns a test for whether a stored key belongs to this chain, and is not a copy or a leftover of a slot
+ * move. Returns null if all keys belong to it.
  */
 export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
   const { config } = replica
@@ -148,7 +150,10 @@ export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
   }
 }
 
-/** Counts the committed keys in this chain's slots. Null: a move has left an unknown number of others. */
+/**
+ * Counts the committed keys in this chain's slots. Returns null while a slot move has left an unknown number
+ * of other keys.
+ */
 export function ownKeyCount({ config, store }: Replica): number | null {
   if (config === null || !hasMoves(config)) return store.keyCount
   const { copy, swept } = slotStateOf(store.get(STATE_KEY))

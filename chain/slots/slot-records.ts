@@ -1,6 +1,6 @@
 /**
- * The records in which a chain remembers slots that come and go. They are data of the chain under reserved
- * keys, so that every member, disk, joiner and restart has them without further ado.
+ * The records in which a chain stores the state of its slot moves. They are ordinary data under reserved
+ * keys, so they are replicated, persisted and recovered like any other key.
  */
 import { asReserved, isReserved, partIn, partsIn, TOMBSTONES } from '../../protocol/collections.ts'
 import type { FeedMove } from '../../protocol/commands.ts'
@@ -8,12 +8,15 @@ import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Epoch, Key, Position, Seq } from '../../protocol/ids.ts'
 import { type SlotRange, slotOf } from '../../protocol/slots.ts'
 
-/** Names the slots that the chain has given up, until the map gives them to another chain. */
+/**
+ * The key of the record of slots that the chain has given up, until a configuration gives them to another
+ * chain.
+ */
 export const GIVEN_KEY = asReserved('sg')
 /** Holds the `SlotState` of the chain. */
 export const STATE_KEY = asReserved('ss')
 
-/** An entry with this record counts as a write of every key in its slots. */
+/** The record with which a chain gives up slots. Its entry counts as a write of every key in those slots. */
 export interface GivenUp {
   /** The number of the move. The record counts only until a configuration says that this move has ended. */
   readonly move: number
@@ -25,16 +28,16 @@ export interface GivenUp {
 
 export interface SlotState {
   /**
-   * The last move that has ended, and after which no key of another chain's slots is left here. Below 0: keys
-   * that were copied have to be deleted.
+   * The number of the last move after which all keys of other chains have been deleted. It is negative if the
+   * keys of an aborted copy must be deleted.
    */
   readonly swept: number
-  /** The distance between seqs and versions (see `Entry`) since this record. */
+  /** The version minus the seq of every entry from this record on (see `Entry`). */
   readonly shift: number
   readonly copy: SlotCopy | null
 }
 
-/** How much of the slots that this chain is to take over has been copied. */
+/** The progress of copying slots from the source chain. */
 export interface SlotCopy {
   readonly move: number
   readonly from: ChainId
@@ -46,24 +49,27 @@ export interface SlotCopy {
   /** Number of the copied keys that clients will see. */
   readonly keys: number
   /**
-   * The epoch in which the source had given up the slots, after which nothing more can come. Null: there may
-   * be more.
+   * The source's epoch when it sent the last page, after giving up the slots. Null while more pages may
+   * follow.
    */
   readonly wholeIn: Epoch | null
-  /** The source's versions in these slots go up to here. */
+  /** An upper bound for the source's versions in these slots. */
   readonly version: Seq
 }
 
 const NO_STATE: SlotState = { swept: 0, shift: 0, copy: null }
 
-/** Every character of a key, and so of a record, is one byte. */
+/** Encodes a record as JSON, with one byte for each character, as in keys. */
 export const recordToBytes = (record: GivenUp | SlotState): Uint8Array =>
   Uint8Array.from(JSON.stringify(record), (character) => character.charCodeAt(0))
 
-/** During a move, every request and every iteration looks at a record. The bytes of a value never change. */
+/**
+ * Caches decoded records, because during a move every request and iteration reads one. The bytes of a value
+ * never change.
+ */
 const decoded = new WeakMap<Uint8Array, GivenUp | SlotState>()
 
-/** Only the chain itself writes these records, so their content is known to be right. */
+/** Decodes a record without validation, because only the chain itself writes these records. */
 export function recordOf<Content extends GivenUp | SlotState>(value: Uint8Array): Content {
   if (!decoded.has(value)) {
     let text = ''
@@ -78,7 +84,8 @@ export const slotStateOf = (record: { readonly value: Uint8Array } | null): Slot
   record === null ? NO_STATE : recordOf<SlotState>(record.value)
 
 /**
- * Returns where the changes of some slots go on after this entry, or went on before it; null: nothing moves.
+ * If this entry moves slots to or from another chain, returns the link to that chain's changefeed. Otherwise
+ * returns null.
  */
 export function feedMoveAt({ writes, copied }: Entry): FeedMove | null {
   const last = writes.at(-1)
@@ -89,7 +96,7 @@ export function feedMoveAt({ writes, copied }: Entry): FeedMove | null {
   return copy?.wholeIn == null ? null : { chain: copy.from, upTo: copy.version }
 }
 
-/** Returns the slot of any key that a store holds; null: it belongs to the chain itself, and never moves. */
+/** Returns the slot of any stored key, or null for a record of the chain itself, which never moves. */
 export function slotOfStored(key: Key): number | null {
   if (!isReserved(key)) return slotOf(key)
   const part = partIn(key.startsWith(TOMBSTONES) ? partsIn(key) : key)

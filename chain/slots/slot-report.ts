@@ -1,10 +1,10 @@
 /**
- * A move ends only when the members of both chains have it on their disks, whatever the durability of the
- * cluster is. The new chain needs the keys, because the old one deletes them. The old chain needs the results
- * of their writes. Otherwise:
- * 1. c0 commits an increment, and c1 copies it. The client gets no answer.
- * 2. The move ends, and c0 forgets the increment in a power cut.
- * 3. c0 tells the client that it never took effect, and the client sends it to c1.
+ * A slot move ends only when the members of both chains have it on their disks, whatever the cluster's
+ * durability setting. The target chain needs the keys, because the source deletes them. The source chain
+ * needs the results of the writes to them. Otherwise:
+ * 1. c0 commits an increment, and c1 copies it. The client gets no reply.
+ * 2. The move ends, and c0 loses the increment in a power cut.
+ * 3. c0 tells the client that the increment never happened, and the client repeats it at c1.
  */
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { Outbox } from '../events.ts'
@@ -12,7 +12,7 @@ import type { Replica } from '../state.ts'
 import { cleanGiven, newestGiven } from './slot-owner.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
 
-/** Brings this replica's part of a move to the disk, once it is whole. */
+/** Flushes this replica's part of a move to the disk, once that part is complete. */
 export function keepSlots(replica: Replica, out: Outbox): void {
   const { slots } = replica
   // Rule: deleted-before-durable
@@ -30,7 +30,8 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   if (config?.moving === undefined || !replica.serving) return undefined
   const { number: move, from } = config.moving
   if (from === replica.chain) {
-    // A synced log is enough, so this report need not wait for the commit. A store has only clean entries.
+    // With a synced log, the report need not wait for the commit. Otherwise it must, because a store has only
+    // clean entries.
     const given = isSynced ? newestGiven(replica) : cleanGiven(replica)
     const isHere = given !== null && given.at.seq <= Math.max(replica.walDurable, log.commit.seq)
     return isHere ? { move, epoch: config.epoch } : undefined
@@ -41,7 +42,7 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   return { move, epoch: copy.wholeIn, version: copy.version }
 }
 
-/** The move that this replica tells the manager about. */
+/** Returns the move that this replica reports to the manager, once its part is on the disk. */
 export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
   if (kept === null) return undefined
   const { isOnDisk, ...took } = kept

@@ -1,5 +1,6 @@
 /**
- * How a chain gives slots to another one: the pages that the other head asks for, and the entry that ends it.
+ * The source's side of a slot move. The head sends the pages that the target's head requests, and appends the
+ * entry that gives up the slots.
  */
 import { lastMoveOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
@@ -17,7 +18,7 @@ import { committedVersion } from './version-clock.ts'
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
-/** Keys of the store that one request looks at. Most of them may be of other slots. */
+/** Most keys of the store that one request scans. Most of them may be in other slots. */
 const KEYS_LOOKED_AT = 512
 /** Approximate size of one item without its key and value. */
 const ITEM_BYTES = 32
@@ -26,19 +27,22 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   const move = replica.config?.moving
   if (!isHead(replica) || !replica.serving || replica.config === null) return
   if (move === undefined && lastMoveOf(replica.config) < message.move) {
-    // The asker has heard of the move first.
+    // The target has received the move's configuration before this head. Hold the request until it arrives
+    // here.
     replica.slots.heldRequest = { from, message }
     return
   }
   if (move === undefined) return
   if (move.number !== message.move || move.from !== replica.chain || move.to !== message.chain) return
-  // If the first request is repeated, the asker may still take the first answer.
+  // A repeated first request must not advance the position, because the target may still accept the first
+  // reply.
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
   const given = newestGiven(replica)
   // Rule: map-first
   if (given !== null && replica.log.isDirty(GIVEN_KEY)) {
-    // The answer can be the last one once that entry has committed.
+    // Hold the request until the entry that gives up the slots has committed. The reply can then be the last
+    // page.
     replica.slots.heldRequest = { from, message }
     return
   }
@@ -53,11 +57,11 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   if (isUpToDate && given === null) giveUp(replica, out)
 }
 
-/** Whether a position of this log is that of an entry, or a later one. The log may have forgotten both. */
+/** Whether `position` is at or after `entry`. It does not use the log, which may have dropped both. */
 const isNotBefore = (position: Position, entry: Position): boolean =>
   position.epoch >= entry.epoch && position.seq >= entry.seq
 
-/** The asker has everything, and asks only whether that is still so. */
+/** Returns an empty last page, for a target that has everything and only checks that this is still so. */
 const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upTo: Position): SlotsPage => ({
   type: 'slots-page',
   epoch: replica.config?.epoch ?? upTo.epoch,
@@ -71,7 +75,10 @@ const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upT
   version: versionGiven(replica),
 })
 
-/** Answers the request that waited for a configuration, or until the slots were given up for good. */
+/**
+ * Answers the request that waited for a configuration, or for the commit of the entry that gives up the
+ * slots.
+ */
 export function answerHeldRequest(replica: Replica, out: Outbox): void {
   const { heldRequest } = replica.slots
   if (heldRequest === null || replica.log.isDirty(GIVEN_KEY)) return
@@ -79,7 +86,7 @@ export function answerHeldRequest(replica: Replica, out: Outbox): void {
   onSlotsRequest(replica, heldRequest.from, heldRequest.message, out)
 }
 
-/** Appends the entry after which this chain takes no more writes in the slots of its move. */
+/** Appends the entry after which this chain accepts no more writes to the slots of its move. */
 function giveUp(replica: Replica, out: Outbox): void {
   const move = replica.config?.moving
   if (move === undefined) return
@@ -91,9 +98,9 @@ function giveUp(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Returns what has changed since the last answer and, if that leads up to the present, the next keys. The
- * clean store stands exactly at the commit point. So the copy is exact at each step, and a deleted key does
- * not come back.
+ * Builds a page: the changes since the last page and, if those reach the commit point, the next keys. The
+ * clean store is exactly at the commit point. So the copy is consistent after each page, and a deleted key
+ * does not reappear.
  */
 function pageFor(
   replica: Replica,
@@ -133,7 +140,10 @@ function pageFor(
   return { ...base, items: [...items.values()], upTo: position, after: last ?? after, hasAll: last === null }
 }
 
-/** Adds what the entries after `from` have written. @returns the seq up to which it has looked. */
+/**
+ * Adds the writes of the entries after `from` to `items`. @returns the seq of the last entry that it has
+ * read.
+ */
 function addChanges(
   { log, limits }: Replica,
   from: number,

@@ -3,38 +3,41 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { Key, Millis, Seq, ServerId } from '../../protocol/ids.ts'
 import type { Replica } from '../state.ts'
 
-/** The work of a replica for moves of slots (see `slot-target.ts` and `slot-source.ts`). */
+/** A replica's state for slot moves (see `slot-target.ts` and `slot-source.ts`). */
 interface SlotWork {
-  /** The request of another chain's head that is answered once these slots are given up for good. */
+  /** A request from the target's head that waits for a configuration, or until the slots are given up. */
   heldRequest: {
     readonly from: ServerId
     readonly message: Extract<ChainMessage, { type: 'slots-request' }>
   } | null
-  /** The other chain of this move needs none of the entries up to this seq. */
+  /** The target chain of this move no longer needs the entries up to this seq. */
   copied: { readonly move: number; readonly upTo: Seq } | null
-  /** The newest request to the source in this epoch, and whether it waits for its answer. */
+  /** The newest page request to the source in this epoch. `isOpen` is true until its reply arrives. */
   pageRequest: {
     readonly id: number
     readonly askedAt: Millis
     readonly isOpen: boolean
-    /** Whether its answer led further through the keys, and did not only bring changes. */
+    /** Whether the reply contained new keys, and not only changes of keys that were already copied. */
     readonly broughtKeys: boolean
   } | null
-  /** The search for keys of other chains after this move: the last key that was looked at. */
+  /**
+   * The progress of deleting other chains' keys after the move `ended`. `upTo` is the last key that was
+   * scanned.
+   */
   sweep: {
     readonly ended: number
     readonly upTo: Key | null
     readonly isOver: boolean
-    /** The end of the log after the last step. If the log has grown since, clients write. */
+    /** The log's last seq after the last step. If the log has grown since, clients are writing. */
     readonly last: Seq
     /** Whether the last step has appended deletions. */
     readonly hasDeleted: boolean
   } | null
-  /** The move of which this replica holds its whole part, and whether its disk has that. */
+  /** The move for which this replica has its complete part, and whether that part is on its disk. */
   kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
   /** The number of the last query for reads of slots that were given up. */
   queries: number
-  /** The shift at the commit point (`version-clock.ts`); null: it has to be read from the store. */
+  /** The cached shift at the commit point (`version-clock.ts`), or null if it must be read from the store. */
   cleanShift: number | null
 }
 
@@ -55,8 +58,8 @@ export const newSlotWork = (): SlotWork => ({
 })
 
 /**
- * Returns the seq after which a chain that copies slots has yet to ask for entries; null: none does. Without
- * those entries, the copying would have to begin again, and under steady writes it would never end.
+ * Returns the seq after which the target of a slot move still needs entries, or null if there is no such
+ * move. Without those entries the copy would have to restart, and under steady writes it would never finish.
  */
 export function copiedUpTo({ slots: { copied }, config }: Replica): Seq | null {
   return copied !== null && copied.move === config?.moving?.number ? copied.upTo : null

@@ -1,7 +1,7 @@
 /**
- * How a chain takes over slots of another one (ARCHITECTURE §3.4). Its head asks the other head page by
- * page, and appends each page as one entry, together with the position that it leads to. So whoever is the
- * head next goes on there. Until the configuration gives the slots to this chain, nobody is shown any of it.
+ * The target's side of a slot move (ARCHITECTURE §3.4). Its head requests pages from the source's head, and
+ * appends each page as one entry, together with the progress of the copy. So a new head can continue from
+ * there. Clients see none of these keys until the configuration gives the slots to this chain.
  */
 import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
@@ -27,9 +27,11 @@ import { newestShift } from './version-clock.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
-/** While this much waits for its commit, the head asks for no more: clients' writes need the room, too. */
+/** The head requests no page while this many bytes are dirty, so that there is room for clients' writes. */
 const DIRTY_BYTES_MAX = 4 * 1024 * 1024
-/** One step deletes at most this many keys of other chains. Clients wait behind the deletions. */
+/**
+ * One step deletes at most this many keys of other chains, because clients' writes wait behind the deletions.
+ */
 const SWEPT_AT_ONCE = 512
 
 const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
@@ -44,14 +46,15 @@ export function askForSlots(replica: Replica, out: Outbox): void {
   if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
   const waits = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
   if ((slots.pageRequest?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
-  // One page of keys goes down the chain at a time, so the copy slows down when clients keep the servers
-  // busy. Pages of mere changes do not wait: the source may commit them faster than that.
+  // Only one page of keys is uncommitted at a time, so the copy slows down when clients keep the servers
+  // busy. Pages with only changes do not wait, because the source may commit changes faster than that.
   if (slots.pageRequest?.broughtKeys === true && log.isDirty(STATE_KEY)) return
   const { swept, copy } = newestState(replica)
   if (swept !== lastMoveOf(config)) return
-  // Once all is here, ask only now and then whether the source has gone on to another epoch.
+  // Once the copy is complete, ask only now and then, to notice if the source has moved to another epoch.
   if (copy?.wholeIn != null && waits) return
-  // A repeated request keeps its number. Otherwise no answer would count on a link that is slower than this.
+  // A repeated request keeps its number. Otherwise, on a link slower than the retry interval, every reply
+  // would be outdated.
   const { id: last = 0, isOpen = false } = slots.pageRequest ?? {}
   const id = isOpen ? last : last + 1
   slots.pageRequest = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
@@ -69,10 +72,11 @@ export function askForSlots(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Takes the answer to the open request. Requests are counted anew in each epoch, so the epoch must fit:
- * 1. n2 appends the first page, asks request 2 for the keys after it, and loses the page in a crash.
+ * Handles the reply to the pending page request. Request numbers restart in each epoch, so the epoch must
+ * match:
+ * 1. n2 appends the first page, sends request 2 for the keys after it, and loses the page in a crash.
  * 2. n2 comes back as the head in a later epoch, and begins again with the first page.
- * 3. The old answer arrives. If it passed for that of a new request, the keys before it would be missing.
+ * 3. The old reply arrives. If it were accepted for a new request, the keys before it would be missing.
  */
 export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): void {
   const { slots, config } = replica
@@ -102,14 +106,17 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
     keys: (state.copy?.keys ?? 0) + newKeys(replica, page),
     wholeIn,
   }
-  // From here on, every version is greater than all that the source has given in these slots.
+  // After the last page, every new version must be greater than all versions of the source in these slots.
   // Rule: versions-go-back
   const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
   writeState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
 }
 
-/** Counts the keys that clients will see and that this page adds. It is negative where it deletes more. */
+/**
+ * Returns how many keys that clients will see this page adds. The number is negative if it deletes more than
+ * it adds.
+ */
 function newKeys(replica: Replica, { items }: SlotsPage): number {
   let count = 0
   for (const { key, value } of items) {
@@ -120,7 +127,10 @@ function newKeys(replica: Replica, { items }: SlotsPage): number {
   return count
 }
 
-/** Appends keys with the versions that they have, and the record that says how far the chain is. */
+/**
+ * Appends one entry with the copied keys, which keep their versions, and with the record of the copy's
+ * progress.
+ */
 function writeState(replica: Replica, state: SlotState, items: readonly MovedItem[], out: Outbox): void {
   const version = asSeq(replica.log.last + 1 + state.shift)
   const record = { key: STATE_KEY, value: recordToBytes(state), version, expiresAtWallMs: asMillis(0) }
@@ -134,8 +144,8 @@ function appendCopies(replica: Replica, items: readonly MovedItem[], shift: numb
 }
 
 /**
- * Ends a move at the head, some keys in each step: deletes what belongs to another chain now, or was copied
- * in vain. A chain that has taken slots over has nothing to delete.
+ * At the head, cleans up after a move, a few keys in each step. It deletes the keys that now belong to
+ * another chain, or that an aborted move has copied. A chain that has received slots has nothing to delete.
  */
 export function sweepSlots(replica: Replica, out: Outbox): void {
   const { config, slots, log } = replica
@@ -144,7 +154,7 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     return
   }
   if (endsItsWork(replica)) return
-  // Copies, and writes from before the slots were given up, must be in the store by now.
+  // Wait until copied keys, and writes from before the slots were given up, have reached the store.
   if (log.isDirty(STATE_KEY) || log.isDirty(GIVEN_KEY)) return
   const state = newestState(replica)
   const ended = lastMoveOf(config)
@@ -156,7 +166,8 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     slots.sweep = null
     return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
   }
-  // The map alone decides. What this chain has given up is still the only copy until the map says more.
+  // Only the configuration decides what to delete. Until it names a new owner, this chain has the only copy
+  // of slots that it has given up.
   // Rule: deleted-before-moved
   const owned = config.slots
   const isForeign = ({ key }: StoredItem) => {
@@ -176,8 +187,8 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Returns the first keys to delete, and the last key that was looked at; null: the store has no more. While
- * no client writes, a search that finds nothing goes on for as long as its budget lasts.
+ * Returns the next keys to delete, and the last key scanned, which is null at the end of the store. While no
+ * client writes, a search that finds nothing continues until its budget is spent.
  */
 function search(
   replica: Replica,
@@ -198,8 +209,8 @@ function search(
 }
 
 /**
- * Makes the next step without waiting for a tick, if the last one has committed and no client has written
- * since. Larger steps would hold up the server's other chains. Called when an iteration ends.
+ * Runs the next cleanup step without waiting for a tick, if the last step has committed and no client has
+ * written since. Larger steps would delay the server's other chains. Called when an iteration ends.
  */
 export function sweepWhileIdle(replica: Replica, out: Outbox): void {
   const { slots, log } = replica
@@ -208,8 +219,8 @@ export function sweepWhileIdle(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Returns what is here of slots that belong to other chains: the number of keys that were copied for a move,
- * and whether there is anything at all, also what an earlier move has left.
+ * Describes the stored keys of other chains' slots: how many a move has copied here, and whether there are
+ * any at all, including leftovers of an earlier move.
  */
 export function foreignKeys({ config, store }: Replica): { readonly copied: number; readonly any: boolean } {
   if (config === null || !hasMoves(config)) return { copied: 0, any: false }

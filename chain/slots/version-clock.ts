@@ -1,8 +1,8 @@
 /**
- * Clients know one clock for each chain: the versions of what was written there. Mostly a version is the seq
- * of its entry. Once slots have come from a chain with greater versions, it is the seq and a shift, which
- * only grows. So the versions of a key never go back, and a client's session tokens and positions count in
- * versions.
+ * Converts between seqs and versions. Usually the version of a write is the seq of its entry. After slots
+ * have moved in from a chain with higher versions, it is the seq plus a *shift*, which only grows. So the
+ * version of a key never decreases. Clients see only versions, also in session tokens and changefeed
+ * positions.
  */
 import { versionOf } from '../../protocol/entry.ts'
 import { asSeq, type Position, type Seq } from '../../protocol/ids.ts'
@@ -16,7 +16,10 @@ function cleanShift({ slots, store }: Replica): number {
   return slots.cleanShift
 }
 
-/** Takes the shift from the entry at the commit point, if the log holds it. Otherwise the store knows it. */
+/**
+ * Takes the shift from the entry at the commit point, if the log has it. Otherwise it is read from the store
+ * later.
+ */
 export function resetCleanShift({ slots, log }: Replica): void {
   const entry = log.entryAt(log.commit.seq)
   slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
@@ -29,14 +32,14 @@ export function newestShift(replica: Replica): number {
   return log.entryAt(log.last)?.shift ?? 0
 }
 
-/** The version that everything up to the commit point has. */
+/** Returns the commit point as a version. */
 export const committedVersion = (replica: Replica): Seq => asSeq(replica.log.commit.seq + cleanShift(replica))
 
 export const lastVersion = (replica: Replica): Seq => asSeq(replica.log.last + newestShift(replica))
 
 /**
- * Returns the position in the log of a version that a client names: that of the newest entry that is not
- * above it. The seq is below the log's base where the log no longer holds what follows.
+ * Converts a client's version to a log position: that of the newest entry whose version is not higher. The
+ * seq is below the log's base if the log no longer has the entries after it.
  */
 export function positionAt(replica: Replica, { epoch, seq: version }: Position): Position {
   const { log } = replica
@@ -53,7 +56,7 @@ export function positionAt(replica: Replica, { epoch, seq: version }: Position):
   return { epoch, seq: asSeq(isKept ? low : low - 1) }
 }
 
-/** Returns a position in the log as clients are told it. */
+/** Converts a log position to the version that clients see. */
 export function versionedPosition(replica: Replica, { epoch, seq }: Position): Position {
   const { log } = replica
   const shift = newestShift(replica)

@@ -51,7 +51,10 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
   }
 }
 
-/** Whether nothing here waits for a retry or a timeout. Ticks may be rare then, unless a key expires. */
+/**
+ * Whether nothing in this replica waits for a retry or a timeout. Ticks may then be less frequent, unless a
+ * key expires soon.
+ */
 export const waitsForNothing = (replica: Replica): boolean =>
   replica.log.dirtyCount === 0 &&
   replica.query === null &&

@@ -4,7 +4,7 @@ import { reportLeft } from '../leaving/leaving.ts'
 import { tookOf } from '../slots/slot-report.ts'
 import { isListed, type Replica } from '../state.ts'
 
-/** Tells the manager where this replica stands, if that is news. */
+/** Sends the replica's report to the manager, if it has changed. */
 export function sendReport(replica: Replica, out: Outbox): void {
   const { config, lastReport } = replica
   if (config === null || !isListed(replica)) return

@@ -12,13 +12,13 @@ export interface SessionRecord {
   readonly origins: readonly { readonly seq: Seq; readonly origin: Origin }[]
 }
 
-/** The results kept for one client session. Asking for them costs the same however many there are. */
+/** The write results stored for one client session. A lookup takes constant time. */
 export interface SessionResults {
   readonly owner: string
   readonly count: number
   /** Size of the values in the results. */
   readonly bytes: number
-  /** Every result below this number is forgotten, because the client has said that it has them. */
+  /** The results of all requests below this number were dropped, because the client has confirmed them. */
   readonly answeredBelow: number
   result(request: RequestNumber): Origin['result'] | null
 }
@@ -52,30 +52,27 @@ export interface Due {
   readonly at: Millis
 }
 
-/**
- * The facts that a store keeps about itself. They are written in the same transaction as the data that they
- * describe.
- */
+/** A store's metadata. It is written in the same transaction as the data that it describes. */
 export interface StoreMeta {
   /** Everything up to here has been applied. */
   readonly applied: Position
-  /** The highest epoch in which this replica was a member; 0: a fresh or emptied directory. */
+  /** The highest epoch in which this replica was a member, or 0 for a new or emptied store. */
   readonly memberEpoch: Epoch
   /**
-   * A snapshot is being received: the content is no state of the chain, and must be discarded after a
+   * Whether a snapshot is being received. The content is then inconsistent, and must be discarded after a
    * restart.
    */
   readonly receivingSnapshot: boolean
 }
 
 /**
- * The committed state of one chain at one replica. This port is synchronous, so that the core stays pure.
- * Reads see writes at once; the disk gets them in the background, in order (see
- * `server/storage/lmdb-store.ts`). An implementation on LMDB and one in memory pass the same tests.
+ * The committed state of one chain at one replica. The interface is synchronous, so that the core stays pure.
+ * Reads see writes at once, and writes reach the disk in the background, in order (see
+ * `server/storage/lmdb-store.ts`). The LMDB and the in-memory implementation pass the same tests.
  */
 export interface CleanStore {
   get(key: Key): Versioned | null
-  /** Returns items in byte order. Its cost does not depend on how many other keys begin like them. */
+  /** Returns items in byte order. The cost does not depend on how many other keys share their prefix. */
   scan(options: ScanOptions): StoredItem[]
   /**
    * Applies a committed entry, and moves `meta.applied` to it. Entries arrive in seq order. A write that is
@@ -98,9 +95,7 @@ export interface CleanStore {
    */
   expired(wallMs: Millis, limit: number, from?: Due): Due[]
   session(session: SessionId): SessionRecord | null
-  /**
-   * Returns the results of a session. The head asks at every write, and must read them before the next entry.
-   */
+  /** Returns a live view of a session's results. It is valid only until the next entry is applied. */
   results(session: SessionId): SessionResults | null
   /** Session ids greater than `after`, ascending, at most `limit`: for snapshots. */
   sessionsAfter(after: SessionId, limit: number): SessionRecord[]

@@ -4,13 +4,13 @@ import { NO_EPOCH, NO_SEQ, type Position, type Seq } from '../../protocol/ids.ts
 
 /** Number of entries that are packed together. */
 export const KEPT_TOGETHER = 128
-/** Longer entries are not packed: they consist mostly of values, which would only be copied. */
+/** A larger group is not packed, because it consists mostly of values, which packing would only copy. */
 const PACKED_BYTES_MAX = KEPT_TOGETHER * 4096
 
 /**
- * Consecutive clean entries that are kept only for a successor or joiner that lacks them, which is rare. As
- * objects they would be most of what the garbage collector of a busy replica moves, and take four times the
- * memory.
+ * Consecutive clean entries, packed as bytes. They are kept only for the rare case that a successor or joiner
+ * lacks them. As objects they would cause most of a busy replica's garbage collection work, and take four
+ * times the memory.
  */
 export class KeptEntries {
   readonly last: Position

@@ -1,4 +1,4 @@
-/** One client session as a store keeps it. Its results are what a retry gets as an answer. */
+/** One client session in a store, with the write results that answer retries. */
 import type { WriteResult } from '../../protocol/commands.ts'
 import { type Origin, resultBytes } from '../../protocol/entry.ts'
 import { NO_SEQ, type RequestNumber, type Seq, type SessionId } from '../../protocol/ids.ts'
@@ -11,9 +11,9 @@ type Kept = SessionRecord['origins'][number]
 const RESULT_BYTES = 200
 
 /**
- * A client may have thousands of requests on the way, and each looks for its own result here and leaves one.
- * Neither may cost more when there are many; otherwise a burst of writes would keep the head busy with one
- * session.
+ * The stored results of one session. A client may have thousands of requests in flight, and each request
+ * looks up and adds a result. Both take constant time, or a burst of writes from one session would keep the
+ * head busy.
  */
 export class LiveSession implements SessionResults {
   readonly session: SessionId
@@ -23,7 +23,7 @@ export class LiveSession implements SessionResults {
   lastSeq: Seq = NO_SEQ
   answeredBelow = 0
   bytes = 0
-  /** No smaller number is kept. */
+  /** A lower bound for the request numbers that are kept. */
   #lowest = 0
 
   constructor(session: SessionId, owner: string) {

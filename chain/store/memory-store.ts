@@ -31,7 +31,7 @@ import { SortedList } from './sorted-list.ts'
 /** The position before the first entry. */
 export const EMPTY_POSITION: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
 
-/** The facts about a store that was never used. */
+/** The metadata of a new store. */
 export const EMPTY_META: StoreMeta = {
   applied: EMPTY_POSITION,
   memberEpoch: NO_EPOCH,
@@ -40,7 +40,7 @@ export const EMPTY_META: StoreMeta = {
 
 const NEVER = asMillis(0)
 
-/** This pair comes before those of all keys that expire. */
+/** A position before all keys in the expiry index. */
 export const SOONEST: Due = { key: asKey(''), at: NEVER }
 
 /** A scan with `keysOnly` has this in place of each value. */
@@ -170,12 +170,12 @@ export function scanStart(options: { prefix: Key; after: Key | null }): Key {
   return options.after !== null && options.after > options.prefix ? options.after : options.prefix
 }
 
-/** Keys in byte order. New keys are put in order only when somebody scans, so that a write costs little. */
+/** Keys in byte order. New keys are sorted only at the next scan, so that a write is cheap. */
 export class OrderedKeys {
   readonly #sorted = new SortedList<Key>((a, b) => a < b)
   readonly #added = new Set<Key>()
 
-  /** Adds a key that is not there. */
+  /** Adds a key, which must not be in the set yet. */
   add(key: Key): void {
     this.#added.add(key)
   }
@@ -221,7 +221,7 @@ export class ExpiryIndex {
     this.#sorted.clear()
   }
 
-  /** Yields the keys that are due at `wallMs`, in order, beginning at `from`. */
+  /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
   *until(wallMs: Millis, from: Due): Generator<Due, void> {
     for (const due of this.#sorted.from(from)) {
       if (due.at > wallMs) return
@@ -242,7 +242,7 @@ export const isSooner = (a: Due, b: Due) => a.at < b.at || (a.at === b.at && a.k
 
 const NOTHING: SessionUse = { count: 0, bytes: 0 }
 
-/** The client sessions of one chain. Their results are what a retry gets as an answer. */
+/** The client sessions of one chain, with the write results that answer retries. */
 export class SessionTable {
   readonly #sessions = new Map<SessionId, LiveSession>()
   readonly #used = new Map<string, { count: number; bytes: number }>()
@@ -274,7 +274,7 @@ export class SessionTable {
     return firstOf(this.#ids.from(asSessionId(after + 1)), limit).flatMap((id) => this.copy(id) ?? [])
   }
 
-  /** Takes the record unless the stored one is newer. */
+  /** Stores the record unless the stored one is newer. */
   put(record: SessionRecord): void {
     const live = this.#sessions.get(record.session)
     if (live !== undefined && live.lastSeq > record.lastSeq) return
@@ -315,10 +315,7 @@ export class SessionTable {
     this.#ids.clear()
   }
 
-  /**
-   * A session without a known owner comes from a snapshot, and the page that names its owner is still to
-   * come.
-   */
+  /** Opens a session. While a snapshot is received, the owner may be unknown until a later page names it. */
   #open(session: SessionId, owner = OPERATORS): LiveSession {
     const live = new LiveSession(session, owner)
     this.#set(live)

@@ -1,4 +1,4 @@
-/** A longer run is cut in two. */
+/** A run with more items than this is split in two. */
 const RUN_ITEMS_MAX = 512
 
 /**
@@ -53,7 +53,10 @@ export class SortedList<Item> {
   }
 }
 
-/** Counts the indexes below `count` for which a condition holds. Those must be the first ones. */
+/**
+ * Counts, by binary search, the indexes below `count` for which a condition holds. They must form a prefix of
+ * the range.
+ */
 function countWhile(count: number, holds: (index: number) => boolean): number {
   let low = 0
   for (let high = count; low < high; ) {
