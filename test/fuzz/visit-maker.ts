@@ -209,7 +209,13 @@ export class VisitMaker {
     const rng = this.#rng
     const hello = this.#hello({ to: '' })
     const [bytes, reason] = rng.pick<() => [Uint8Array, RegExp]>([
-      () => [hello.with(8, rng.pick([0, 1, 3, 9, 255])), /protocol version \d+/],
+      () => {
+        const version = rng.pick([0, 1, VERSIONS.oldest - 1, VERSIONS.newest + 1, 255])
+        return [
+          this.#hello({ to: '', versions: { oldest: version, newest: version } }),
+          /no common protocol version/,
+        ]
+      },
       () => [hello.with(4 + rng.below(4), 0x99), /not a hello/],
       () => [this.#hello({ cluster: rng.pick(['', 'another', 'x'.repeat(250)]) }), /belongs to cluster/],
       () => [this.#hello({ to: rng.pick(['n77', '../..', 'x'.repeat(200)]) }), /wants/],

@@ -21,8 +21,8 @@ let solo: SoloServer
 let wire: RedisWire
 let other: RedisWire
 let [nowMs, msPerItem, longestMs, pieces] = [0, 0, 0, 0]
-/** Called after each read-only program. */
-let afterPiece = () => {}
+/** Called after each read-only program. The listener gets the program's answer when this has settled. */
+let afterPiece: () => unknown = () => {}
 
 beforeAll(async () => {
   const timers = { ...untimedPorts.timers, nowMs: () => nowMs }
@@ -47,12 +47,14 @@ beforeAll(async () => {
   })
   const { local } = solo.server
   const read = local.read.bind(local)
-  vi.spyOn(local, 'read').mockImplementation((...given) => {
+  vi.spyOn(local, 'read').mockImplementation((chain, command, done) => {
     const beganMs = nowMs
-    read(...given)
-    longestMs = Math.max(longestMs, nowMs - beganMs)
-    pieces++
-    afterPiece()
+    read(chain, command, async (result) => {
+      longestMs = Math.max(longestMs, nowMs - beganMs)
+      pieces++
+      await afterPiece()
+      done(result)
+    })
   })
   return () => {
     MemoryStore.prototype.get = get
@@ -71,8 +73,8 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** Applies a write at the head immediately, between two slices of a read. */
-function writeNow(...request: string[]): void {
+/** Applies a write at the head, between two slices of a read. It resolves when the write has committed. */
+function writeNow(...request: string[]): Promise<unknown> {
   const { listener, server } = solo
   const args = Args.of(request)
   const program = new Program([{ command: commandOf(args), args }], {
@@ -80,7 +82,7 @@ function writeNow(...request: string[]): void {
     principal: null,
     listener,
   })
-  server.local.write(asChainId('c0'), program, () => {})
+  return new Promise((resolve) => server.local.write(asChainId('c0'), program, resolve))
 }
 
 test.each([
