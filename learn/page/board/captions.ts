@@ -15,6 +15,7 @@ const of = (handler: string, file: string, paper: string | null = null): Handler
 const DOWN = 'chain/link-downstream.ts'
 const UP = 'chain/link-upstream.ts'
 const READS = 'chain/read-path.ts'
+const BARRIER = 'chain/barrier.ts'
 const ELECTION = 'coordinator/raft/election.ts'
 
 export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>> = {
@@ -27,14 +28,14 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
     'snapshot-ack': of('onSnapshotAck', 'chain/recovery/snapshot-outgoing.ts', 'CRAQ §5.2'),
     'version-query': of('onVersionQuery', READS, 'CRAQ §2.3'),
     'version-reply': of('onVersionReply', READS, 'CRAQ §2.3'),
-    barrier: of('onBarrier', READS, 'ARCHITECTURE §6'),
-    'barrier-reply': of('onBarrierReply', READS, 'ARCHITECTURE §6'),
+    barrier: of('onBarrier', BARRIER, 'ARCHITECTURE §6'),
+    'barrier-reply': of('onBarrierReply', BARRIER, 'ARCHITECTURE §6'),
     config: of('onConfig', 'chain/configuration.ts', 'Chain Replication §3'),
     'config-request': of('passesFence', 'chain/step.ts', 'ARCHITECTURE §4'),
   },
   client: {
     write: of('onWrite', 'chain/write-path.ts', 'CRAQ §2.3'),
-    read: of('onRead', 'chain/read-request.ts', 'CRAQ §2.3'),
+    read: of('onRead', READS, 'CRAQ §2.3'),
     'map-request': of('onMessage', 'server/clients/native-listener.ts'),
     'status-request': of('onMessage', 'server/clients/native-listener.ts'),
     'write-reply': of('complete', 'client/core/tries.ts'),
@@ -70,7 +71,7 @@ const REPLIES = ['connected', 'reply', 'pong', 'watch-event']
 /** Events of timers and disks, which have no message. */
 export const TIMERS = {
   disk: of('onDurable', 'chain/step.ts', 'CRAQ §2.3, ARCHITECTURE §3.1'),
-  server: of('onTick', 'chain/housekeeping.ts', 'ARCHITECTURE §3'),
+  server: of('onTick', 'chain/step.ts', 'ARCHITECTURE §3'),
   coordinator: of('onElectionTick', ELECTION, 'Raft §5.2'),
 } as const
 
