@@ -70,7 +70,7 @@ const REPLIES = ['connected', 'reply', 'pong', 'watch-event']
 
 /** Events of timers and disks, which have no message. */
 export const TIMERS = {
-  disk: of('onDurable', 'chain/step.ts', 'CRAQ §2.3, ARCHITECTURE §3.1'),
+  disk: of('learnDurable', 'chain/commit.ts', 'CRAQ §2.3, ARCHITECTURE §3.1'),
   server: of('onTick', 'chain/step.ts', 'ARCHITECTURE §3'),
   coordinator: of('onElectionTick', ELECTION, 'Raft §5.2'),
 } as const
