@@ -33,20 +33,26 @@ const VIRTUAL = [
 ]
 const PATIENCE = { testTimeout: 300_000, hookTimeout: 120_000 }
 
-/** Only `npm run test:long` runs these: together they take several minutes. */
+/** `npm test` leaves these out, because they take many minutes. `test:slow` and `test:long` run them. */
 const LONGER = [
   'test/mutants/**',
   'test/apps/**',
   'test/deploy/**',
   'test/regressions/**',
   ...[
+    'explore/chain',
     'explore/reduced',
+    'paper/figures',
+    'simulator/nemesis',
     'simulator/seeds-2',
     'page/screens',
     'page-ui/ways-through',
     'compare/peers-failures',
   ].map((name) => `test/${name}.test.ts`),
   ...[
+    'apache-zookeeper',
+    'elastic',
+    'session-timeout',
     'torture',
     'fewer-chains',
     'graceful-stop',
@@ -82,7 +88,7 @@ const LONG = new RegExp(
     'coordinator/raft/cluster',
     'chain/random-walk',
     'explore/move',
-    'cluster/(membership|power-cut|elastic|other-cluster|runbook)',
+    'cluster/(membership|power-cut|other-cluster|runbook)',
   ].join('|')})`,
 )
 
