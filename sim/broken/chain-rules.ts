@@ -62,7 +62,7 @@ export const CHAIN_RULES = {
   'ack-before-durable': {
     rule: 'an entry is durable once it was synced, not once it was written',
     replica: { step: withAllDurable },
-    mutant: { change: () => Number.POSITIVE_INFINITY, noticed: { seed: 1 } },
+    mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { seed: 1 } },
   },
   'new-tail-shows-first': {
     rule: 'a new tail commits all that the dead one can have committed before it answers',
