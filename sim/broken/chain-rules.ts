@@ -66,7 +66,7 @@ export const CHAIN_RULES = {
   },
   'new-tail-shows-first': {
     rule: 'a new tail commits all that the dead one can have committed before it answers',
-    mutant: { change: 'remove', noticed: { seed: 6 } },
+    mutant: { change: 'remove', noticed: { seed: 7 } },
   },
   // Links (ARCHITECTURE §4).
   'no-truncation': {
@@ -76,11 +76,11 @@ export const CHAIN_RULES = {
   'no-fence': {
     rule: 'a message of an older epoch changes nothing',
     replica: { step: withoutFence },
-    mutant: { change: exceptAcks, noticed: { seed: 4 } },
+    mutant: { change: exceptAcks, noticed: { seed: 5 } },
   },
   'heir-not-told': {
     rule: 'a new member serves only once it has heard what is durable above it',
-    mutant: { change: 'remove', noticed: { seed: 33 } },
+    mutant: { change: 'remove', noticed: { seed: 49 } },
   },
   'gap-ignored': {
     rule: 'a replica links again when there is a gap in what arrives',
@@ -90,12 +90,12 @@ export const CHAIN_RULES = {
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
     replica: { sends: handingOffToCommit },
-    mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 2 } },
+    mutant: { change: (_real: unknown, { log }: Replica) => log.commit.seq, noticed: { seed: 3 } },
   },
   'no-handoff': {
     rule: 'a new member serves only once it durably holds what its predecessor held',
     replica: { step: servingAtOnce },
-    mutant: { change: () => true, noticed: { seed: 2 } },
+    mutant: { change: () => true, noticed: { seed: 3 } },
   },
   'joiner-serves-at-once': {
     rule: 'the manager appends a new member as one that does not serve yet',
@@ -118,11 +118,11 @@ export const CHAIN_RULES = {
   },
   'dropped-before-it-left': {
     rule: 'the manager drops a live member only after that member has stopped answering',
-    mutant: { change: () => true, noticed: { seed: 2 } },
+    mutant: { change: () => true, noticed: { seed: 3 } },
   },
   'overtaken-head-serves': {
     rule: 'a head that becomes the tail while it has dirty entries takes no part',
-    mutant: { change: () => false, noticed: { seed: 16, faults: 'reshape' } },
+    mutant: { change: () => false, noticed: { seed: 24, faults: 'reshape' } },
   },
   'rotation-without-yielding': {
     rule: 'a chain only rotates after an epoch in which its head has yielded',
@@ -130,7 +130,7 @@ export const CHAIN_RULES = {
   },
   'leaving-tail-answers': {
     rule: 'a leaving tail names no commit point',
-    mutant: { change: 'remove', noticed: { seed: 2, faults: 'operator' } },
+    mutant: { change: 'remove', noticed: { seed: 3, faults: 'operator' } },
   },
   // Reads (ARCHITECTURE §3.3).
   'share-query-in-flight': {
@@ -161,7 +161,7 @@ export const CHAIN_RULES = {
   },
   'undeclared-keys-unchecked': {
     rule: 'a replica checks the keys that a program has used without declaring them',
-    mutant: { change: 'remove', noticed: { seed: 1 } },
+    mutant: { change: 'remove', noticed: { seed: 12, faults: 'slot-moves,scale-chains', redis: true } },
   },
   'hashes-without-tombstones': {
     rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',

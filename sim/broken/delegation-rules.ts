@@ -16,7 +16,7 @@ export const DELEGATION_RULES = {
   },
   'lost-recall-forgotten': {
     rule: 'a client prolongs no delegation after a recall was lost',
-    mutant: { change: () => true, noticed: { seed: 57 } },
+    mutant: { change: () => true, noticed: { seed: 101 } },
   },
   'restart-forgets-delegations': {
     rule: 'a restarted server waits for the delegations of its earlier incarnation before it registers',

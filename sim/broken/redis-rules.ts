@@ -6,7 +6,7 @@ export const REDIS_RULES = {
     rule: 'a chain refuses a scan that knows another last move of slots',
     mutant: {
       change: () => false,
-      noticed: { seed: 1, faults: 'slot-moves', redis: true },
+      noticed: { seed: 7, faults: 'slot-moves', redis: true },
     },
   },
   'proxy-reorders': {
