@@ -1,11 +1,7 @@
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, test } from 'vitest'
 import { hunt } from './hunt.ts'
 import { MUTANTS } from './mutants.ts'
 import { Workshop } from './workshop.ts'
-
-const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..')
 
 /** A mutant whose seed has shifted may need some hundreds of seeds. */
 const PATIENCE_MS = 30 * 60_000
@@ -16,7 +12,7 @@ const PATIENCE_MS = 30 * 60_000
  */
 export function everyOtherIsKilled(from: 0 | 1): void {
   describe('the simulator or the exploration kills', () => {
-    const workshop = new Workshop(project)
+    const workshop = new Workshop(process.cwd()) // vitest runs in the checkout, and may load this file from dist/
     afterAll(() => workshop.close())
 
     const chosen = MUTANTS.filter((_, index) => index % 2 === from)
