@@ -70,8 +70,9 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
 }
 
 /**
- * Does whatever has become possible after a change of the log, the disk or the link: finishes a snapshot,
- * completes a handoff, and commits at the tail.
+ * Does whatever has become possible after a change of the log, the disk or the link. For an ordinary write,
+ * only `recommit` matters: the tail commits. The other steps finish a snapshot, let a new member begin to
+ * serve, and answer barriers.
  */
 export function advance(replica: Replica, out: Outbox): void {
   advanceIncoming(replica, out)

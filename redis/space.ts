@@ -111,7 +111,10 @@ export class Space {
     this.user = user
   }
 
-  /** The server that runs the program. A space that only wraps values that were already read has no host. */
+  /**
+   * The server that runs this batch of commands (the program). @throws if this `Space` only wraps values that
+   * were already read, and so has no server.
+   */
   get host(): ProgramHost {
     if (this.#host === null) throw new Error('only a program can walk collections and run scripts')
     return this.#host

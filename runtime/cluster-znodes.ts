@@ -88,9 +88,9 @@ const anyServer = v.pipe(v.string(), v.transform(asServerId))
 const anyChain = v.pipe(v.string(), v.transform(asChainId))
 
 /**
- * Parses `/catenary/chains/<chain>`. Returns null if it is not a configuration of that chain, or has no
- * serving member. A manager writes no serving member only when it removes the chain. A server that obeyed
- * such a configuration otherwise would put the chain out of service permanently (ARCHITECTURE §4).
+ * Parses `/catenary/chains/<chain>`. Returns null if it is not a configuration of that chain. Also returns
+ * null if no member serves, unless the chain is marked as removed. The manager never writes such a
+ * configuration, and obeying it would stop the chain permanently (ARCHITECTURE §4).
  */
 export function chainFromJson(chain: ChainId, json: string): ChainConfig | null {
   const config = configFromJson(json)

@@ -112,7 +112,7 @@ export class SimCluster extends World {
   readonly servers: SimDataServer[] = []
   readonly workloads: readonly Workload[]
   readonly clients: readonly SimClient[]
-  /** The last clients also pipeline their writes. */
+  /** The clients that also send pipelined writes: the last `shape.pipeliningClients` of `clients`. */
   readonly pipelines = new Map<SimClient, Pipelines>()
   readonly znodes: ZnodeRun
   readonly znodeClients: readonly ZnodeWorkload[]

@@ -28,10 +28,13 @@ interface Replayed {
 }
 
 /**
- * Restores a new replica from `records`, which are in the order in which they were written. Entries above the
- * last known commit point are restored as dirty. A replica that joins again drops them, and the last serving
- * member keeps them (trap 10). If log and store do not match, as after an interrupted snapshot, the replica
- * starts empty, so that it cannot restart a chain.
+ * Restores a new replica from the `records` of its log on disk, oldest first. Entries above the last known
+ * commit point are restored as dirty, because the tail may have committed them (docs/PROTOCOL.md, trap 10).
+ * If the replica joins the chain again, it drops those that its predecessor lacks. If it was the last serving
+ * member, it keeps them all.
+ *
+ * If log and store do not match, as after an interrupted snapshot, the replica starts empty. The manager then
+ * cannot restart the chain from its incomplete data.
  *
  * Everything that is restored counts as durable. So the caller must sync log and store first, because a
  * killed process may have left data that is only in the page cache.

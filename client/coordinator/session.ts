@@ -214,8 +214,8 @@ export class CoordinatorSession {
         password: this.#password,
         readOnly: false,
       },
-      // Authenticate at once. If other clients fill all connection slots, the member answers only connections
-      // that authenticate as processes of the cluster.
+      // Send the credentials together with the connect request. A coordinator that has reached its limit of
+      // connections accepts a new one only if it authenticates as a process of the cluster.
       introduction: () => this.#auths.requests().map((request) => encodeRequest(XIDS.auth, request)),
       events: {
         onOpen: (response) => this.#onOpen(response),

@@ -23,7 +23,10 @@ export class Lanes<Write> {
    * slower.
    */
   readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
-  /** The newest write of each caller-defined lane that is not empty. */
+  /**
+   * The newest write of each lane (queue of ordered writes) that the caller has chosen instead of a slot.
+   * Empty lanes have no entry.
+   */
   readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
 
   /**

@@ -42,7 +42,10 @@ export interface PeerPort {
   learn?(members: readonly MemberRow[]): void
   /** Sends a message. It may be lost. */
   send(to: MemberId, message: PeerMessage): void
-  /** Called at the end of an iteration. Returns the peers whose messages since the last flush were lost. */
+  /**
+   * Called at the end of each iteration of the event loop. Returns the peers for which a message was lost
+   * since the last call.
+   */
   flush(): readonly MemberId[]
 }
 

@@ -5,7 +5,7 @@ export interface Html {
   readonly markup: string
 }
 
-/** Writes an element. */
+/** Returns the markup of one HTML element. Attribute values and children that are strings are escaped. */
 export function h(
   tag: string,
   attributes: Readonly<Record<string, string | number>>,

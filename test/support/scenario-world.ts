@@ -249,9 +249,9 @@ export class ScenarioWorld {
   }
 
   /**
-   * Parses a write. `put a 1 if-absent as r1 from 1/3/2 of ann` is request 3 of session 1 of the user ann,
-   * and all requests below 2 are answered. Further numbers, as in `1/3/2/2`, are the requests that must
-   * precede it.
+   * Parses a write of a scenario, such as `put a 1 if-absent as r1 from 1/3/2 of ann`. `as` names the
+   * request, and `of` names the user. `from` gives session/requestNumber/answeredBelow. Any further numbers,
+   * as in `1/3/2/2`, name the requests that must be applied first.
    */
   #write(given: readonly string[]): ReplicaEvent {
     const words = [...given]

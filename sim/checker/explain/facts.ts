@@ -30,7 +30,10 @@ export interface Facts {
   readonly shows: readonly Told[]
   /** Values that the operation is known not to have found. */
   readonly misses: readonly Told[]
-  /** Keys that the answer depends on in a way that the history does not reveal. */
+  /**
+   * Keys that the answer depends on, although it does not show their values. A condition on a key's version
+   * is an example.
+   */
   readonly vague: readonly string[]
 }
 
