@@ -31,15 +31,15 @@ for (const [name, Lock] of Object.entries({ Redlock, Sesamecare })) {
 const options = { acquireTimeout: 100, lockTimeout: 60_000 }
 const mutex = new Mutex(redis, 'mutex', options)
 await mutex.acquire()
-const places = [1, 2, 3].map(() => new Semaphore(redis, 'semaphore', 2, options))
+const permits = [1, 2, 3].map(() => new Semaphore(redis, 'semaphore', 2, options))
 seen.semaphore = [await new Mutex(redis, 'mutex', options).tryAcquire()]
-for (const place of places) seen.semaphore.push(await place.tryAcquire())
+for (const permit of permits) seen.semaphore.push(await permit.tryAcquire())
 
 await half()
 for (const step of after) await step()
 seen.semaphore.push(await new Mutex(redis, 'mutex', options).tryAcquire())
 await mutex.release()
 seen.semaphore.push(await new Mutex(redis, 'mutex', options).tryAcquire())
-await places[0].release()
-seen.semaphore.push(await places[2].tryAcquire())
+await permits[0].release()
+seen.semaphore.push(await permits[2].tryAcquire())
 report(seen)

@@ -43,8 +43,8 @@ const CHAIN = asChainId('c0')
 const OUTSTANDING = 64
 const KEYS = 1000
 const VALUE_BYTES = 100
-const WARM_UP_TURNS = 30
-const TURNS = 60
+const WARM_UP_ITERATIONS = 30
+const ITERATIONS = 60
 
 /**
  * Heap bytes that one operation allocates on all replicas together, including the client's side of the codec.
@@ -178,14 +178,14 @@ function measureAllocations(): Allocations {
 
 const keyOf = (call: number) => asKey(`user/${call % KEYS}`)
 
-function bytesOf(turn: () => void): number {
+function bytesOf(iterate: () => void): number {
   const { gc } = globalThis
   if (gc === undefined) throw new Error('run this with --expose-gc')
-  for (let i = 0; i < WARM_UP_TURNS; i++) turn()
+  for (let i = 0; i < WARM_UP_ITERATIONS; i++) iterate()
   gc()
   const before = process.memoryUsage().heapUsed
-  for (let i = 0; i < TURNS; i++) turn()
-  return Math.round((process.memoryUsage().heapUsed - before) / (TURNS * OUTSTANDING))
+  for (let i = 0; i < ITERATIONS; i++) iterate()
+  return Math.round((process.memoryUsage().heapUsed - before) / (ITERATIONS * OUTSTANDING))
 }
 
 if (process.argv[1] === import.meta.filename) console.log(JSON.stringify(measureAllocations()))

@@ -129,7 +129,7 @@ async function measureMember(path: string, count: number): Promise<void> {
     const what = entries === SNAPSHOT_ENTRIES ? 'with snapshots' : 'without snapshots'
     const last = running.member.status().snapshotIndex
     console.log(
-      `${what} (last at ${last}): longest turn ${ms(delay.max / 1e6)}, longest write ${ms(longestMs)}`,
+      `${what} (last at ${last}): longest iteration ${ms(delay.max / 1e6)}, longest write ${ms(longestMs)}`,
     )
   }
   await running.stop()

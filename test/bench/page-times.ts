@@ -102,27 +102,28 @@ async function jumps(browser: Browser): Promise<void> {
 
 /** Goes through the whole guide with one key. */
 async function walk(browser: Browser, key: 'ArrowRight' | 'ArrowLeft'): Promise<void> {
-  const places = CHAPTERS.flatMap((chapter) =>
+  const positions = CHAPTERS.flatMap((chapter) =>
     slidesOf(chapter).map((slide) => ({ chapter, slide, stop: 99 })),
   )
-  if (key === 'ArrowLeft') places.reverse()
+  if (key === 'ArrowLeft') positions.reverse()
   const page = await lecture(browser)
-  const [withinMs, turningMs]: [number[], number[]] = [[], []]
-  for (const [i, place] of places.entries()) {
-    if (typeof place.slide === 'object' && place.slide.kind === 'board') await page.waitForTimeout(READING_MS)
-    if (i === 0) await open(page, addressOf(place))
-    else turningMs.push(await timeOf(page, key))
+  const [withinMs, betweenMs]: [number[], number[]] = [[], []]
+  for (const [i, position] of positions.entries()) {
+    if (typeof position.slide === 'object' && position.slide.kind === 'board')
+      await page.waitForTimeout(READING_MS)
+    if (i === 0) await open(page, addressOf(position))
+    else betweenMs.push(await timeOf(page, key))
     const { id, stops } = await page.evaluate<{ id: string; stops: number }>(`({
       id: window.catenary.state.quiz ?? window.catenary.state.scenario.id,
       stops: Number(document.querySelector('.stops .hint')?.textContent.split(' of ')[1] ?? 1),
     })`)
-    if (id !== (typeof place.slide === 'string' ? place.slide : place.slide.id))
-      throw new Error(`the key has led to ${id} instead of ${addressOf(place)}`)
+    if (id !== (typeof position.slide === 'string' ? position.slide : position.slide.id))
+      throw new Error(`the key has led to ${id} instead of ${addressOf(position)}`)
     for (let stop = 1; stop < stops; stop++) withinMs.push(await timeOf(page, key))
   }
   await page.close()
   report(`${key} within a slide (goal 200 ms)`, withinMs)
-  report(`${key} to another slide (goal 200 ms)`, turningMs)
+  report(`${key} to another slide (goal 200 ms)`, betweenMs)
 }
 
 console.log(`load of the machine: ${loadavg()[0]?.toFixed(1)}`)

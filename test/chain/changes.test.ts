@@ -151,7 +151,7 @@ describe('what has been committed behind a position', () => {
   })
 })
 
-test('however many ask for old changes at once, a turn looks at some thousand entries, and everybody is answered', () => {
+test('however many ask for old changes at once, an iteration looks at some thousand entries, and everybody is answered', () => {
   const one = soleMember()
   const COUNT = 10_000
   for (let i = 0; i < COUNT; i++) one.put('a', '')
@@ -160,15 +160,20 @@ test('however many ask for old changes at once, a turn looks at some thousand en
   const greedy = Array.from({ length: 100 }, () => one.changes(0, { prefix: 'z' }))
   const other = one.changes(COUNT - 1)
   expect(entryAt.mock.calls.length).toBeLessThan(20_000)
-  let turns = 0
-  for (; one.shown(other) === null && turns < 1000; turns++) {
+  let iterations = 0
+  for (; one.shown(other) === null && iterations < 1000; iterations++) {
     entryAt.mockClear()
     one.commit()
     expect(entryAt.mock.calls.length).toBeLessThan(20_000)
   }
   expect(one.shown(other)).toBe(`${COUNT}a next ${COUNT}`)
-  expect(turns).toBeLessThan(100)
-  for (turns = 0; greedy.some((request) => one.shown(request) === null) && turns < 1000; turns++) one.commit()
+  expect(iterations).toBeLessThan(100)
+  for (
+    iterations = 0;
+    greedy.some((request) => one.shown(request) === null) && iterations < 1000;
+    iterations++
+  )
+    one.commit()
   expect(greedy.every((request) => /^next \d+$/.test(one.shown(request) ?? ''))).toBe(true)
 })
 

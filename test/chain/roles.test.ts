@@ -16,7 +16,7 @@ import {
 import { type ChainServer, ChainWorld, type Effect } from '../support/chain-world.ts'
 
 /** The roles of a replica. A new role, event or message does not compile until the tables below cover it. */
-type Role = 'stranger' | 'joiner' | 'waiting' | 'head' | 'middle' | 'tail' | 'only' | 'retired'
+type Role = 'outsider' | 'joiner' | 'waiting' | 'head' | 'middle' | 'tail' | 'only' | 'retired'
 type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessage['type']
 /** The effects of the event and of the flush after it. `-` means none. */
 type Expected = string
@@ -65,7 +65,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   }
   put(2)
   for (let i = 0; i < 5; i++) for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
-  const self = { stranger: 3, joiner: 3, waiting: 3, head: 0, middle: 1, tail: 2, only: 0, retired: 1 }[role]
+  const self = { outsider: 3, joiner: 3, waiting: 3, head: 0, middle: 1, tail: 2, only: 0, retired: 1 }[role]
   if (role === 'retired') {
     world.expireLease(server(1))
     world.expireSession(server(1))
@@ -255,7 +255,7 @@ const OUTSIDE: Record<EventType, Expected> = {
 }
 
 const TABLE: Record<Role, Record<EventType, Expected>> = {
-  stranger: OUTSIDE,
+  outsider: OUTSIDE,
   joiner: {
     clock: '-',
     tick: '-',

@@ -40,7 +40,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     reply: (_request, result) => replies.push(result),
     tellChain: (_chain, _to, message) => told.push(message),
   }
-  const turn = (event: ReplicaEvent) => {
+  const iterate = (event: ReplicaEvent) => {
     step(replica, event, out)
     step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites: 0 }, out)
     step(replica, { type: 'flush' }, out)
@@ -48,7 +48,10 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const configure = (epoch: number, more: Partial<ChainConfig>) => {
     const members = [{ server: self, incarnation, serving: true, leaving: false }]
     const slots = chain === MOVE.from ? ([[0, 16_383]] as const) : []
-    turn({ type: 'config', config: { chain, epoch: asEpoch(epoch), members, joining: null, slots, ...more } })
+    iterate({
+      type: 'config',
+      config: { chain, epoch: asEpoch(epoch), members, joining: null, slots, ...more },
+    })
   }
   configure(1, { moving: MOVE })
   return {
@@ -56,7 +59,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     told,
     sent,
     replies,
-    turn,
+    iterate,
     configure,
     /** Runs an iteration whose entries do not reach the disk. */
     withoutDisk(event: ReplicaEvent) {
@@ -64,7 +67,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
       step(replica, { type: 'flush' }, out)
     },
     hear(other: { told: ChainMessage[] }) {
-      for (const message of other.told.splice(0)) turn({ type: 'message', from: self, message })
+      for (const message of other.told.splice(0)) iterate({ type: 'message', from: self, message })
     },
     /** Returns the answer, or `undefined` if the read waits. */
     read(keys: Key[], type: 'strong' | 'eventual' = 'strong') {
@@ -73,13 +76,13 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
         { client: 'ann', call: 1 },
       ]
       replies.length = 0
-      turn({ type: 'read', request: asRequestId(2), command: { type: 'get', keys }, options, holder })
+      iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys }, options, holder })
       return replies[0]
     },
     increment(times: number, counter = key) {
       const command = { type: 'increment', key: counter, by: 1 } as const
       for (let i = 0; i < times; i++)
-        turn({ type: 'write', request: asRequestId(1), owner: OPERATORS, identity: null, command })
+        iterate({ type: 'write', request: asRequestId(1), owner: OPERATORS, identity: null, command })
     },
   }
 }
@@ -97,17 +100,17 @@ test('the copying ends although more is written between two pages than a chain k
 
 test('a head asks for more keys when the last ones have committed, and for more changes at once', () => {
   const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
-  const questionsAfterPage = () => {
+  const queriesAfterPage = () => {
     source.hear(target)
     for (const message of source.told.splice(0)) target.withoutDisk({ type: 'message', from: self, message })
     return target.told.length
   }
   source.increment(1)
-  expect(questionsAfterPage()).toBe(0)
-  target.turn({ type: 'tick' })
+  expect(queriesAfterPage()).toBe(0)
+  target.iterate({ type: 'tick' })
   expect(target.told).toHaveLength(1)
   source.increment(3000) // more than fits into one page
-  expect(questionsAfterPage()).toBe(1)
+  expect(queriesAfterPage()).toBe(1)
 })
 
 test('what a head keeps for a chain that has stopped asking has a bound, and ends with the move', () => {
@@ -126,7 +129,7 @@ test('the copying ends although every answer comes after its request was repeate
   source.increment(1)
   for (let second = 1; second < 6; second++) {
     source.hear(target)
-    target.turn({ type: 'clock', nowMs: asMillis(second * 1000), wallMs: asMillis(0) })
+    target.iterate({ type: 'clock', nowMs: asMillis(second * 1000), wallMs: asMillis(0) })
     target.hear(source)
   }
   expect(target.replica.slots.kept).not.toBeNull()
@@ -151,14 +154,14 @@ function copied(limits: Partial<ChainLimits> = {}) {
     target.hear(source)
     source.hear(target)
   }
-  for (const { turn } of [source, target]) turn({ type: 'lease', untilMs: asMillis(1000) })
+  for (const { iterate } of [source, target]) iterate({ type: 'lease', untilMs: asMillis(1000) })
   source.increment(1)
   for (let page = 0; page < 6; page++) talk()
   return { source, target, talk }
 }
 
 test('the old chain deletes 512 keys at a time, and waits for ticks only while clients write', () => {
-  const { replica, turn, configure, increment } = headOf(MOVE.from)
+  const { replica, iterate, configure, increment } = headOf(MOVE.from)
   const own = asKey('{other}') // this key sorts after the other keys
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
   configure(2, { slots: [[slotOf(own), slotOf(own)]], moved: { number: 1, with: MOVE.to } })
@@ -168,28 +171,28 @@ test('the old chain deletes 512 keys at a time, and waits for ticks only while c
   }
   // Each iteration ends by deleting the next batch of keys, and that batch commits in the following
   // iteration.
-  expect(leftAfter(() => turn({ type: 'tick' }))).toBe(2000 - 512)
-  expect(leftAfter(() => turn({ type: 'flush' }))).toBe(2000 - 1024)
+  expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(2000 - 512)
+  expect(leftAfter(() => iterate({ type: 'flush' }))).toBe(2000 - 1024)
   expect(leftAfter(() => increment(5, own))).toBe(2001 - 1536)
-  expect(leftAfter(() => turn({ type: 'tick' }))).toBe(1)
+  expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(1)
 })
 
 test('a head that yields deletes no moved keys, because it must have no dirty entry', () => {
-  const { replica, turn, configure, increment } = headOf(MOVE.from)
+  const { replica, iterate, configure, increment } = headOf(MOVE.from)
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
   const moved = { slots: [], moved: { number: 1, with: MOVE.to } }
   configure(2, moved)
-  turn({ type: 'tick' })
+  iterate({ type: 'tick' })
   configure(3, { ...moved, yielding: true })
-  turn({ type: 'tick' })
+  iterate({ type: 'tick' })
   expect([replica.store.keyCount, replica.lastReport?.state]).toEqual([2000 - 1024, 'yielded'])
 })
 
 test('without sync, both chains report a move only when their stores are on the disk', () => {
   const { source, target } = copied()
-  for (const { replica, turn } of [source, target]) {
+  for (const { replica, iterate } of [source, target]) {
     expect(replica.lastReport?.took).toBeUndefined()
-    turn({ type: 'store-flushed' })
+    iterate({ type: 'store-flushed' })
     expect(replica.lastReport?.took).toMatchObject({ move: 1, epoch: 1 })
   }
 })
@@ -209,7 +212,7 @@ test.each(['strong', 'eventual'] as const)(
 test.each<[string, (target: ReturnType<typeof headOf>) => void]>([
   ['owns the slots', ({ configure }) => configure(2, TAKEN)],
   ['works on a later move', ({ configure }) => configure(3, { moving: { ...MOVE, number: 2 } })],
-  ['has no lease', ({ turn }) => turn({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })],
+  ['has no lease', ({ iterate }) => iterate({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })],
   [
     'is leaving',
     ({ configure }) =>
@@ -229,7 +232,7 @@ test('an answer of the new chain counts neither for a read that came after its q
   target.hear(source)
   source.read([key])
   source.hear(target)
-  source.turn({
+  source.iterate({
     type: 'message',
     from: self,
     message: { type: 'slots-unwritten', epoch: asEpoch(0), query: 2 },
@@ -241,8 +244,8 @@ test('a query that was lost is repeated at a tick, and its answer counts althoug
   const { source, talk } = copied()
   source.read([key])
   source.told.length = 0
-  source.turn({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })
-  source.turn({ type: 'tick' })
+  source.iterate({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })
+  source.iterate({ type: 'tick' })
   talk()
   expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
 })
@@ -275,7 +278,7 @@ test('a client that knows the new map before the new chain does is served once i
 })
 
 test('what a successor has dropped before it heard of a move is repeated without a tick', () => {
-  const { replica, sent, turn, configure, increment } = headOf(MOVE.from)
+  const { replica, sent, iterate, configure, increment } = headOf(MOVE.from)
   const [from, epoch, last] = [asServerId('n2'), asEpoch(2), replica.log.commit]
   const members = [self, from].map((server) => ({ server, incarnation, serving: true, leaving: false }))
   configure(epoch, { members })
@@ -288,15 +291,15 @@ test('what a successor has dropped before it heard of a move is repeated without
     commit: last,
     transfer: 0,
   } as const
-  turn({ type: 'message', from, message: link })
-  turn({ type: 'lease', untilMs: asMillis(1000) })
+  iterate({ type: 'message', from, message: link })
+  iterate({ type: 'lease', untilMs: asMillis(1000) })
   configure(3, { members, moving: MOVE })
   increment(1)
   const options = { consistency: { type: 'strong' }, atLeast: last.seq } as const
-  turn({ type: 'read', request: asRequestId(2), command: { type: 'get', keys: [key] }, options })
+  iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys: [key] }, options })
   sent.length = 0
-  turn({ type: 'message', from, message: { type: 'config-request', epoch } })
+  iterate({ type: 'message', from, message: { type: 'config-request', epoch } })
   expect(sent.splice(0)).toEqual(['config'])
-  turn({ type: 'message', from, message: { type: 'config-request', epoch: asEpoch(3) } })
+  iterate({ type: 'message', from, message: { type: 'config-request', epoch: asEpoch(3) } })
   expect(sent).toEqual(['append', 'version-query'])
 })

@@ -127,7 +127,7 @@ test('entries and pages of a snapshot together stay below it, too; confirmations
   step(replica, { type: 'flush' }, out)
   const keys = new Set<string>()
   let received = replica.downstream?.accept.from.seq ?? 0
-  for (let turn = 0; turn < 100 && (keys.size < 20 || received < replica.log.last); turn++) {
+  for (let iteration = 0; iteration < 100 && (keys.size < 20 || received < replica.log.last); iteration++) {
     const messages = sent.splice(0)
     expect(bytesOf(messages)).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
     for (const message of messages) {
@@ -230,7 +230,7 @@ test.each([
   link({ epoch: asEpoch(1), seq: asSeq(99) }, -1)
   const copy = new MemoryStore()
   let done = false
-  for (let turn = 0; turn < 5000 && !done; turn++) {
+  for (let iteration = 0; iteration < 5000 && !done; iteration++) {
     const messages = sent.splice(0)
     const bytes = messages.reduce((sum, message) => sum + chainMessageBytes(message), 0)
     expect(bytes).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)

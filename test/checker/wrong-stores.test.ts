@@ -162,7 +162,7 @@ function amid(story: readonly Draft[], noise: readonly Operation[], at: number, 
 }
 
 const noise = callsOf({ severalKeys: true, maxLength: 12 })
-const place = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3) })
+const position = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3) })
 
 describe.each([
   ['with versions', VERSIONED, true],
@@ -173,7 +173,7 @@ describe.each([
     expect(alone.conclusion).toBe('not-linearizable')
     expect(alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason).toMatch(says)
     fc.assert(
-      fc.property(noise, place, fc.boolean(), (calls, { at, stretch }, partition) => {
+      fc.property(noise, position, fc.boolean(), (calls, { at, stretch }, partition) => {
         const usable = isVersioned
           ? calls
           : calls.filter((call) => !JSON.stringify(call).includes('"version"'))

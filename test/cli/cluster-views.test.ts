@@ -304,8 +304,8 @@ describe('reset', () => {
     const [znode] = lost.chains
     if (znode === undefined) throw new Error('no chain')
     const text = candidatesText(lost, znode)
-    const places = ['n3', 'n2', 'n4', 'n1'].map((server) => text.indexOf(`│ ${server} `))
-    expect(places).toEqual([...places].sort((a, b) => a - b))
+    const positions = ['n3', 'n2', 'n4', 'n1'].map((server) => text.indexOf(`│ ${server} `))
+    expect(positions).toEqual([...positions].sort((a, b) => a - b))
     expect(text).toMatch(/n4 .*holds nothing of it/)
     expect(text).toMatch(/n1 .*not registered: what it holds cannot be known/)
   })

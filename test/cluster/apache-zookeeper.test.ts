@@ -142,11 +142,11 @@ test(
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withApacheZooKeeper({ tickMs: TICK_MS }, async ({ addresses, leader, signal }) => {
-      const place = await leader()
-      const [witnessPlace, followerPlace] = [0, 1, 2].filter((other) => other !== place)
-      const witness = coordinator({ servers: addresses[witnessPlace ?? 0] ?? '', sessionTimeoutMs: 3500 })
+      const leaderIndex = await leader()
+      const [witnessIndex, followerIndex] = [0, 1, 2].filter((other) => other !== leaderIndex)
+      const witness = coordinator({ servers: addresses[witnessIndex ?? 0] ?? '', sessionTimeoutMs: 3500 })
       const victim = coordinator({
-        servers: addresses[followerPlace ?? 0] ?? '',
+        servers: addresses[followerIndex ?? 0] ?? '',
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
       })
       await victim.create('/victim', 'alive', { ephemeral: true })
@@ -164,9 +164,9 @@ test(
         sent.push(performance.now())
         await victim.setData('/victim', String(n))
       }
-      signal(followerPlace ?? 0, 'SIGSTOP') // right after the reply to the last write
+      signal(followerIndex ?? 0, 'SIGSTOP') // right after the reply to the last write
       const endedAt = await ended
-      signal(followerPlace ?? 0, 'SIGCONT')
+      signal(followerIndex ?? 0, 'SIGCONT')
       const [, previous = 0, last = 0] = sent
       console.log(
         `the session ended ${ms(endedAt - last)} after its last write, ${ms(endedAt - previous)} after the one before; timeout ${SESSION_TIMEOUT_MS} ms`,
@@ -176,12 +176,12 @@ test(
       const other = coordinator({ servers: addresses })
       await recipesThere([witness, other])
       await Promise.all([witness, victim, other].map((client) => client.close()))
-      expect(await shortestSessionMs(addresses[place] ?? ''), 'at least two ticks').toBe(2 * TICK_MS)
+      expect(await shortestSessionMs(addresses[leaderIndex] ?? ''), 'at least two ticks').toBe(2 * TICK_MS)
     }),
 )
 
 test(
-  'Apache ZooKeeper grants the same long sessions as our coordinators, and keeps the place of the cluster’s quota closed, too',
+  'Apache ZooKeeper grants the same long sessions as our coordinators, and guards the znode of the cluster’s quota, too',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withApacheZooKeeper({ tickMs: 2000 }, async ({ addresses }) => {
@@ -192,13 +192,13 @@ test(
         await client.close()
       }
       const access = treeAccess({ coordinatorPassword: SECRET })
-      const [stranger, operator] = [
+      const [unauthenticated, operator] = [
         coordinator({ servers: addresses }),
         coordinator({ servers: addresses, ...access }),
       ]
       await operator.ensurePath('/catenary')
       expect(await guardQuota(operator, access.acl ?? [])).toEqual({ isGuarded: true, deleted: [] })
-      await expectGuarded(stranger, operator)
-      await Promise.all([stranger.close(), operator.close()])
+      await expectGuarded(unauthenticated, operator)
+      await Promise.all([unauthenticated.close(), operator.close()])
     }),
 )

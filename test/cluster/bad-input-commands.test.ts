@@ -4,16 +4,16 @@ import { type Client, StoreError } from '../../client/index.ts'
 import { asKey, asMillis, asRequestNumber, asSessionId } from '../../protocol/ids.ts'
 import { memberAt, until } from '../support/cluster.ts'
 import { ENDLESS_COUNT, HUGE_COUNT, rawPayload } from '../support/raw-payload.ts'
-import { besideLoad, bytes, put, read, Stranger, write } from './bad-input-stranger.ts'
+import { besideLoad, bytes, put, RawNativeClient, read, write } from './bad-input-raw-client.ts'
 
 const MIB = 1024 * 1024
 const LIMIT = 8 * MIB
 const LONGEST = 'k'.repeat(4096)
 const world = besideLoad()
 
-async function strangerAtHead(): Promise<Stranger> {
+async function rawClientAtHead(): Promise<RawNativeClient> {
   const { cluster } = world()
-  return new Stranger(cluster.port(await memberAt(cluster, 'head')))
+  return new RawNativeClient(cluster.port(await memberAt(cluster, 'head')))
 }
 
 async function errorOf(attempt: Promise<unknown>): Promise<string> {
@@ -29,7 +29,7 @@ async function errorOf(attempt: Promise<unknown>): Promise<string> {
 describe('sizes', () => {
   test('keys', async () => {
     const client = await world().connect()
-    const stranger = await strangerAtHead()
+    const rawClient = await rawClientAtHead()
     await client.put(LONGEST, 'longest')
     expect((await client.get(LONGEST))?.text()).toBe('longest')
     const tooLong = /^TOO_LARGE: .*4097 bytes.*limit is 4096/
@@ -45,22 +45,22 @@ describe('sizes', () => {
         client.increment(key),
       ])
         expect(await errorOf(attempt)).toMatch(sense)
-      expect(await stranger.refusalOf(write(put(key, 1)))).toMatch(sense)
-      expect(await stranger.refusalOf(read({ type: 'get', keys: [asKey(key)] }))).toMatch(sense)
+      expect(await rawClient.refusalOf(write(put(key, 1)))).toMatch(sense)
+      expect(await rawClient.refusalOf(read({ type: 'get', keys: [asKey(key)] }))).toMatch(sense)
       const transaction = { type: 'transaction', compares: [], reads: [asKey(key)], writes: [] } as const
-      expect(await stranger.refusalOf(write(transaction))).toMatch(sense)
+      expect(await rawClient.refusalOf(write(transaction))).toMatch(sense)
     }
-    stranger.end()
+    rawClient.end()
   })
 
   test('values', async () => {
     const client = await world().connect()
-    const stranger = await strangerAtHead()
+    const rawClient = await rawClientAtHead()
     const large = bytes(LIMIT).fill(7)
     await client.put('large', large)
     expect(Buffer.compare((await client.get('large'))?.value ?? bytes(0), large)).toBe(0)
     expect(await errorOf(client.put('larger', bytes(LIMIT + 1)))).toMatch(/^TOO_LARGE: .*8388609 .*8388608/)
-    expect(await stranger.refusalOf(write(put('larger', LIMIT + 1)))).toMatch(
+    expect(await rawClient.refusalOf(write(put('larger', LIMIT + 1)))).toMatch(
       /^TOO_LARGE: .*8388609 .*8388608/,
     )
     expect(await client.get('larger')).toBeNull()
@@ -68,12 +68,12 @@ describe('sizes', () => {
     expect(await errorOf(client.append('large', 'x'))).toMatch(/^TOO_LARGE: append: .*8388609 .*8388608/)
     expect(await errorOf(client.prepend('large', 'x'))).toMatch(/^TOO_LARGE: prepend: .*8388609 .*8388608/)
     expect((await client.get('large'))?.value.length).toBe(LIMIT)
-    stranger.end()
+    rawClient.end()
   })
 
   test('transactions: the sum of what they write, of what they read, and their keys', async () => {
     const client = await world().connect()
-    const stranger = await strangerAtHead()
+    const rawClient = await rawClientAtHead()
     const half = [
       { key: 'half/1', value: bytes(LIMIT / 2) },
       { key: 'half/2', value: bytes(LIMIT / 2) },
@@ -83,7 +83,7 @@ describe('sizes', () => {
     expect(await errorOf(client.transaction({ write: more }))).toMatch(/^TOO_LARGE: .*8388609 .*8388608/)
     const mutations = [0, 1].map((n) => ({ ...put(`half/${n}`, LIMIT / 2 + 1), type: 'put' }) as const)
     const tooMuch = { type: 'transaction', compares: [], reads: [], writes: mutations } as const
-    expect(await stranger.refusalOf(write(tooMuch))).toMatch(/^TOO_LARGE: .*8388610 .*8388608/)
+    expect(await rawClient.refusalOf(write(tooMuch))).toMatch(/^TOO_LARGE: .*8388610 .*8388608/)
 
     expect((await client.transaction({ read: ['half/1', 'half/2'] })).reads).toHaveLength(2)
     const reads = client.transaction({ read: ['half/1', 'half/2', LONGEST] })
@@ -93,9 +93,11 @@ describe('sizes', () => {
     expect(await errorOf(client.transaction({ read: keys }))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     expect(await errorOf(client.getMany(keys))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     const many = { type: 'transaction', compares: [], reads: keys, writes: [] } as const
-    expect(await stranger.refusalOf(write(many))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
-    expect(await stranger.refusalOf(read({ type: 'get', keys }))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
-    stranger.end()
+    expect(await rawClient.refusalOf(write(many))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
+    expect(await rawClient.refusalOf(read({ type: 'get', keys }))).toMatch(
+      /^TOO_LARGE: .*40000 keys.*4194304/,
+    )
+    rawClient.end()
   })
 
   test('what does not fit into one reply is refused, not left without an answer', async () => {
@@ -118,8 +120,8 @@ describe('answers that hold values', () => {
   })
 
   test('a client session that never says what arrived is stopped, and told why', async () => {
-    const stranger = await strangerAtHead()
-    const opened = await stranger.ask(write({ type: 'open-session' }))
+    const rawClient = await rawClientAtHead()
+    const opened = await rawClient.ask(write({ type: 'open-session' }))
     if (opened.type !== 'write-reply' || opened.result.type !== 'written') throw new Error(opened.type)
     const session = asSessionId(opened.result.version)
     const swap = {
@@ -131,14 +133,14 @@ describe('answers that hold values', () => {
     const refusals: string[] = []
     for (let n = 1; n <= 7; n++) {
       const identity = { session, requestNumber: asRequestNumber(n), answeredBelow: asRequestNumber(1) }
-      refusals.push(await stranger.refusalOf(write(swap, identity)))
+      refusals.push(await rawClient.refusalOf(write(swap, identity)))
     }
     expect(refusals[2]).toBe('not refused: write-reply')
     expect(refusals[6]).toMatch(/^OVERLOADED: .*client session \d+, which has not said that they arrived/)
     // Once the client confirms the earlier answers with `answeredBelow`, the server accepts writes again.
     const identity = { session, requestNumber: asRequestNumber(8), answeredBelow: asRequestNumber(8) }
-    expect(await stranger.refusalOf(write(put('swapped', 1), identity))).toBe('not refused: write-reply')
-    stranger.end()
+    expect(await rawClient.refusalOf(write(put('swapped', 1), identity))).toBe('not refused: write-reply')
+    rawClient.end()
   })
 })
 
@@ -168,14 +170,14 @@ describe('numbers', () => {
 
   test('a server refuses what makes no sense, and changes nothing', async () => {
     const client = await world().connect()
-    const stranger = await strangerAtHead()
+    const rawClient = await rawClientAtHead()
     const by = (amount: number) => write({ type: 'increment', key: asKey('huge'), by: amount })
-    expect(await stranger.refusalOf(by(Number.MAX_SAFE_INTEGER))).toBe('not refused: write-reply')
-    expect(await stranger.refusalOf(by(1))).toMatch(/^NOT_A_NUMBER: .*9007199254740991/)
+    expect(await rawClient.refusalOf(by(Number.MAX_SAFE_INTEGER))).toBe('not refused: write-reply')
+    expect(await rawClient.refusalOf(by(1))).toMatch(/^NOT_A_NUMBER: .*9007199254740991/)
     expect(Number((await client.get('huge'))?.text())).toBe(Number.MAX_SAFE_INTEGER)
     for (const limit of [0, 1e9, Number.MAX_SAFE_INTEGER]) {
       const scan = read({ type: 'scan', prefix: asKey(''), after: null, limit })
-      expect(await stranger.refusalOf(scan)).toMatch(
+      expect(await rawClient.refusalOf(scan)).toMatch(
         new RegExp(`^BAD_ARGUMENT: scan: limit ${limit} .*10000`),
       )
     }
@@ -184,18 +186,20 @@ describe('numbers', () => {
       requestNumber: asRequestNumber(1),
       answeredBelow: asRequestNumber(1),
     }
-    expect(await stranger.refusalOf(write(put('huge', 1), identity))).toMatch(
+    expect(await rawClient.refusalOf(write(put('huge', 1), identity))).toMatch(
       /^SESSION_EXPIRED: client session \d+/,
     )
     const past = write({ type: 'expire', key: asKey('huge'), atWallMs: asMillis(1) })
-    expect(await stranger.refusalOf(past)).toBe('not refused: write-reply')
+    expect(await rawClient.refusalOf(past)).toBe('not refused: write-reply')
     await until('what has expired is gone', async () => (await client.get('huge')) === null)
     const elsewhere = (call: number) => ({
       ...read({ type: 'get', keys: [asKey('a')] })(call),
       chain: 'x'.repeat(1e6),
     })
-    expect(await stranger.refusalOf(elsewhere as never)).toMatch(/^WRONG_CHAIN: no replica of x{64} is here$/)
-    stranger.end()
+    expect(await rawClient.refusalOf(elsewhere as never)).toMatch(
+      /^WRONG_CHAIN: no replica of x{64} is here$/,
+    )
+    rawClient.end()
   })
 
   test.each([
@@ -210,11 +214,11 @@ describe('numbers', () => {
         .output.split('\n')
         .filter((line) => line.includes('not our protocol'))
     const before = linesOf().length
-    const stranger = await strangerAtHead()
-    await until('it is greeted', () => stranger.isGreeted)
+    const rawClient = await rawClientAtHead()
+    await until('it is greeted', () => rawClient.isGreeted)
     // The fields of a scan request: client family, kind, call, chain, strong, no token, prefix, after, limit.
-    stranger.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, wrong))
-    await until('it is cut off', () => stranger.isClosed)
+    rawClient.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, wrong))
+    await until('it is cut off', () => rawClient.isClosed)
     await until('the log says so', () => linesOf().length > before)
     expect(linesOf().length).toBe(before + 1)
     expect(linesOf().at(-1)).toMatch(/expected a count/)

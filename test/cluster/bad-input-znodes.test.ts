@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
 import { until } from '../support/cluster.ts'
-import { besideLoad } from './bad-input-stranger.ts'
+import { besideLoad } from './bad-input-raw-client.ts'
 
 const world = besideLoad({ sessionTimeoutMs: 10_000 })
 const DEEP = '['.repeat(500_000)

@@ -87,7 +87,7 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
   cluster.process(victim).signal('SIGCONT')
   let refused = 0
   let answered = 0
-  const judge = (read: Awaited<(typeof waiting)[number]>) => {
+  const checkRead = (read: Awaited<(typeof waiting)[number]>) => {
     if (read.ok) {
       answered++
       expect(read.values[0]?.version, `${victim} showed what was overwritten`).toBeGreaterThanOrEqual(
@@ -95,10 +95,10 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
       )
     } else refused++
   }
-  for (const read of await Promise.all(waiting)) judge(read)
+  for (const read of await Promise.all(waiting)) checkRead(read)
   const together = { refused, answered }
   while (answered === together.answered) {
-    judge(await direct.get([key]))
+    checkRead(await direct.get([key]))
     if (performance.now() - began > 40_000) throw new Error(`${victim} did not serve again`)
   }
   const written = await late

@@ -27,9 +27,9 @@ test('znode copy takes a tree of Apache ZooKeeper in, as it is', () =>
       catenary(['znode', 'copy', addresses.join(','), ...args, '--coordinator', `${host}:${port}`])
     try {
       await fill(from)
-      const stranger = await copy('/app')
-      expect(stranger.status).toBe(1)
-      expect(stranger.stderr).toContain('/app/ann and all below it')
+      const unauthenticated = await copy('/app')
+      expect(unauthenticated.status).toBe(1)
+      expect(unauthenticated.stderr).toContain('/app/ann and all below it')
       expect(await to.exists('/app/ann')).toBeNull()
 
       for (const _ of ['at first', 'over what is there']) {

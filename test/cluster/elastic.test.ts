@@ -69,13 +69,13 @@ test(
       const load = await ClusterLoad.start(testing)
       const [moveHead = ''] = commandsBelow('**Another head.**')
       const epochNow = async () => (await cluster.serverStatus('n1'))?.replicas[0]?.epoch ?? 0
-      for (const turns of [1, 2]) {
+      for (const rotations of [1, 2]) {
         await load.progress()
         const [before, epoch] = [await membersOf(cluster), await epochNow()]
-        await operator.type(moveHead.replace('n2', before[turns] ?? ''))
+        await operator.type(moveHead.replace('n2', before[rotations] ?? ''))
         await load.progress()
-        expect(await membersOf(cluster)).toEqual([...before.slice(turns), ...before.slice(0, turns)])
-        expect(await epochNow(), 'one epoch to yield, and one to turn').toBe(epoch + 2 * turns)
+        expect(await membersOf(cluster)).toEqual([...before.slice(rotations), ...before.slice(0, rotations)])
+        expect(await epochNow(), 'one epoch to yield, and one to rotate').toBe(epoch + 2 * rotations)
       }
       await load.verify()
       expect(load.errors).toEqual([])

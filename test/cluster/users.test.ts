@@ -61,9 +61,9 @@ describe('a cluster with a secret', () => {
     const native = await testing.connect({ user: 'ann', password: 'geheim' })
     expect(await native.get('users/1')).not.toBe(null)
     await expect(native.get('other')).rejects.toMatchObject({ code: 'FORBIDDEN' })
-    const stranger = redis()
-    await expect(stranger.get('users/1')).rejects.toThrow(/NOAUTH/)
-    stranger.disconnect()
+    const unauthenticated = redis()
+    await expect(unauthenticated.get('users/1')).rejects.toThrow(/NOAUTH/)
+    unauthenticated.disconnect()
 
     const { status } = await catenary('user', 'remove', 'ann')
     expect(status).toBe(0)
@@ -92,7 +92,7 @@ describe('a cluster with a secret', () => {
     expect(open).toEqual([])
   })
 
-  test('strangers see nothing of its tree, and little at its http listeners', async () => {
+  test('unauthenticated clients see nothing of its tree, and little at its http listeners', async () => {
     const { cluster } = testing
     const zk = coordinator({ servers: cluster.coordinatorAddresses })
     const codes = await Promise.all(

@@ -30,7 +30,7 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
       for (let n = 0; n < count; n++) {
         expect(nodes[0].send('n2', numbered(n))).toBe(true)
         expect(nodes[1].send('n1', numbered(n))).toBe(true)
-        if (n % 500 === 0) await turn()
+        if (n % 500 === 0) await nextIteration()
       }
       const inOrder = Array.from({ length: count }, (_, n) => n)
       for (const [ear, peer] of [
@@ -143,7 +143,7 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
         const { receiver } = incarnation
         for (let round = 0; round < 2000 && receiver.payloads.length < 300; round++) {
           for (let n = 0; n < 20; n++) sender.send('n2', numbered(next++))
-          await turn()
+          await nextIteration()
           if (receiver.payloads.length === 0) await pause(2) // the sender may still be waiting to connect
         }
         expect(receiver.payloads.length).toBeGreaterThanOrEqual(300)
@@ -197,7 +197,7 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
       await sendUntilHeard(nodes[0], 'n2', ears[1])
       await sendUntilHeard(nodes[1], 'n1', ears[0])
       await Promise.all(nodes.map((node) => node.close()))
-      for (let n = 0; n < 1000 && handles() > before; n++) await turn()
+      for (let n = 0; n < 1000 && handles() > before; n++) await nextIteration()
       expect(handles()).toBeLessThanOrEqual(before)
     })
 
@@ -208,7 +208,7 @@ function conforms(name: string, create: () => Promise<Fabric>): void {
       const heard = ears[1].payloads.length
       expect(nodes[1].send('n1', numbered(0))).toBe(false)
       nodes[0].send('n2', numbered(1))
-      await turn()
+      await nextIteration()
       await pause(20)
       expect(ears[1].payloads.length).toBe(heard)
       expect(ears[1].downs).toEqual([])
@@ -240,7 +240,7 @@ async function sendUntilHeard(transport: Transport, to: string, ear: Ear, number
 const handles = () =>
   process.getActiveResourcesInfo().filter((name) => /^(TCP|Timeout|Pipe)/.test(name)).length
 
-const turn = () => new Promise((resolve) => setImmediate(resolve))
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 function patterned(size: number, seed: number): Uint8Array {

@@ -32,27 +32,27 @@ async function start(options: Partial<CoordinatorOptions>) {
 
 test('a full tree grows for the cluster alone, until something is deleted', async () => {
   const { ensemble, clientOf } = await start({ treeBytesMax: 100_000 })
-  const [stranger, member] = [clientOf(), clientOf(MEMBER)]
+  const [unauthenticated, member] = [clientOf(), clientOf(MEMBER)]
   const refused = { code: 'QUOTA_EXCEEDED' }
-  await stranger.create('/large', 'x'.repeat(100_000))
-  await expect(stranger.create('/one-more', null)).rejects.toMatchObject(refused)
-  await expect(stranger.setData('/large', 'x'.repeat(200_000))).rejects.toMatchObject(refused)
+  await unauthenticated.create('/large', 'x'.repeat(100_000))
+  await expect(unauthenticated.create('/one-more', null)).rejects.toMatchObject(refused)
+  await expect(unauthenticated.setData('/large', 'x'.repeat(200_000))).rejects.toMatchObject(refused)
   const steps = [
     { type: 'delete', path: '/large' } as const,
     { type: 'create', path: '/b', data: null } as const,
   ]
-  await expect(stranger.multi(steps)).rejects.toMatchObject(refused)
+  await expect(unauthenticated.multi(steps)).rejects.toMatchObject(refused)
   expect(ensemble.log.filter(({ msg }) => /takes as much memory as it may/.test(msg))).toHaveLength(1)
-  expect((await stranger.getData('/large')).data).toHaveLength(100_000)
+  expect((await unauthenticated.getData('/large')).data).toHaveLength(100_000)
 
   await member.create('/of-the-cluster', 'x')
-  await stranger.ensurePath('/catenary').catch(() => {})
+  await unauthenticated.ensurePath('/catenary').catch(() => {})
   await member.ensurePath('/catenary')
   // Without a secret, the coordinator cannot distinguish a data server from any other client.
-  await stranger.create('/catenary/server', 'x')
+  await unauthenticated.create('/catenary/server', 'x')
 
-  await stranger.delete('/large')
-  await stranger.create('/one-more', null)
+  await unauthenticated.delete('/large')
+  await unauthenticated.create('/one-more', null)
 })
 
 test('where there are very many sessions, whoever belongs to the cluster still gets one', async () => {

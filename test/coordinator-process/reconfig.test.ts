@@ -103,14 +103,14 @@ describe('reconfig', () => {
   test('of a cluster with an identity only who shows it may ask, also at this machine', async () => {
     const operator = { scheme: 'digest', auth: 'catenary:secret' }
     const ensemble = await three(3, { trusted: [{ scheme: 'digest', id: digestIdOf(operator.auth) }] })
-    const stranger = clientOf(ensemble)
-    await founded(stranger)
-    expect(await code(stranger.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
-    await stranger.addAuth('digest', 'catenary:guess')
-    expect(await code(stranger.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
-    expect(await configAt(stranger)).toHaveLength(3)
+    const unauthenticated = clientOf(ensemble)
+    await founded(unauthenticated)
+    expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
+    await unauthenticated.addAuth('digest', 'catenary:guess')
+    expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
+    expect(await configAt(unauthenticated)).toHaveLength(3)
     expect(await code(clientOf(ensemble, [operator]).reconfig({ leaving: '3' }))).toBe('done')
-    expect(await configAt(stranger)).toHaveLength(2)
+    expect(await configAt(unauthenticated)).toHaveLength(2)
   })
 
   // Apache's parser refuses such rows, and so does Curator, which uses that parser.

@@ -115,7 +115,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await long.close()
   })
 
-  test('what is malformed is refused in its turn; what is unknown ends the connection', async () => {
+  test('what is malformed is refused in order; what is unknown ends the connection', async () => {
     const other = await ensemble.connect(1)
     const withoutPath = Uint8Array.of(0xff)
     const answers = await Promise.all([

@@ -12,7 +12,7 @@ test.each<[string, Partial<MoveScope>]>([
   ['a member of either chain crashes', { writes: 0 }],
   // This case found a bug: a restarted head accepted a page that answered a request of its previous
   // incarnation.
-  ['a chain has a power cut, and a question is repeated', { ...ALONE, writes: 0, powerCuts: 1, hasty: 1 }],
+  ['a chain has a power cut, and a request is repeated', { ...ALONE, writes: 0, powerCuts: 1, hasty: 1 }],
 ])('OneOwner, ExactlyOnce: a slot moves, and %s', (_, scope) => {
   const search = explored(new MoveModel(scope), { statesMax: 200_000 })
   expect(traceOf(search)).toBe('')

@@ -13,14 +13,14 @@ import type { SimulationOptions } from '../../sim/simulate.ts'
  * 4. Other clients read at the old leader, whose lease is still valid for a while.
  */
 export function staleLeaderRun(seed: number): SimulationOptions & { readonly plan: FaultPlan } {
-  const place = (role: 'head' | 'middle' | 'tail'): Target => ({ role, chain: 'c0' })
+  const memberAt = (role: 'head' | 'middle' | 'tail'): Target => ({ role, chain: 'c0' })
   const strikeMs = 2500 + ((seed * 173) % 400)
   const actions: FaultAction[] = []
   const at = (atMs: number, kind: FaultAction['kind'], fault: Fault) => actions.push({ atMs, kind, fault })
-  const [from, to] = [place('head'), place('tail')]
+  const [from, to] = [memberAt('head'), memberAt('tail')]
   at(1000, 'slow-link', { type: 'slow-link', from, to, factor: 1e6, forMs: strikeMs + 1500 })
-  at(strikeMs, 'crash', { type: 'crash', targets: [place('middle')], downMs: [5] })
-  const alone = { type: 'alone', target: place('head'), clientsToo: false } as const
+  at(strikeMs, 'crash', { type: 'crash', targets: [memberAt('middle')], downMs: [5] })
+  const alone = { type: 'alone', target: memberAt('head'), clientsToo: false } as const
   at(strikeMs, 'partition', { type: 'partition', shape: alone, forMs: 2500 })
   // A restarted client asks for the cluster map, and so may learn of the new leader.
   for (let client = 0; client < CLIENTS / 2; client++)

@@ -30,23 +30,23 @@ const parts = (word: string) => ({ a: word, b: word })
 const whole = (word: string) => `a=${word} b=${word}`
 
 /**
- * Wraps the reader. Before its request number `place`, `happens` runs and its changes reach the reader's
+ * Wraps the reader. Before its request number `position`, `happens` runs and its changes reach the reader's
  * member.
  */
-function interrupted(place: number, happens: () => Promise<void>): CoordinatorClient {
+function interrupted(position: number, happens: () => Promise<void>): CoordinatorClient {
   let count = 0
-  const turn = async <Result>(request: () => Promise<Result>): Promise<Result> => {
-    if (count++ === place) {
+  const counted = async <Result>(request: () => Promise<Result>): Promise<Result> => {
+    if (count++ === position) {
       await happens()
       await reader.sync()
     }
     return request()
   }
   return Object.assign(Object.create(reader) as CoordinatorClient, {
-    exists: (...args: Parameters<CoordinatorClient['exists']>) => turn(() => reader.exists(...args)),
-    getData: (...args: Parameters<CoordinatorClient['getData']>) => turn(() => reader.getData(...args)),
+    exists: (...args: Parameters<CoordinatorClient['exists']>) => counted(() => reader.exists(...args)),
+    getData: (...args: Parameters<CoordinatorClient['getData']>) => counted(() => reader.getData(...args)),
     getChildren: (...args: Parameters<CoordinatorClient['getChildren']>) =>
-      turn(() => reader.getChildren(...args)),
+      counted(() => reader.getChildren(...args)),
   })
 }
 
@@ -62,14 +62,14 @@ describe('ready file (ZooKeeper §2.3)', () => {
   test('the reader sees old or new or nothing, wherever the writer comes between its requests', async () => {
     const seen = { old: 0, new: 0, nothing: 0 }
     // The reader makes four requests: ready, the names, a, b. The writer does `first` steps before the reader
-    // starts, and continues up to step `last` before request number `place`.
-    const interleaving = async (place: number, first: number, last: number) => {
-      const path = `/ready/${place}-${first}-${last}`
+    // starts, and continues up to step `last` before request number `position`.
+    const interleaving = async (position: number, first: number, last: number) => {
+      const path = `/ready/${position}-${first}-${last}`
       await publishWithReady(writer, path, parts('old'))
       const todo = steps(path, 'new')
       for (const step of todo.slice(0, first)) await step()
       await reader.sync()
-      const client = interrupted(place, async () => {
+      const client = interrupted(position, async () => {
         for (const step of todo.slice(first, last)) await step()
       })
       const found = await tryReadWithReady(client, path)
@@ -78,9 +78,9 @@ describe('ready file (ZooKeeper §2.3)', () => {
       seen[words === null ? 'nothing' : words === whole('old') ? 'old' : 'new']++
     }
     const all: Promise<void>[] = []
-    for (let place = 0; place < 4; place++)
+    for (let position = 0; position < 4; position++)
       for (let first = 0; first <= 4; first++)
-        for (let last = first; last <= 4; last++) all.push(interleaving(place, first, last))
+        for (let last = first; last <= 4; last++) all.push(interleaving(position, first, last))
     await Promise.all(all)
     console.log(`60 interleavings: ${JSON.stringify(seen)}`)
     expect(Math.min(seen.old, seen.new, seen.nothing)).toBeGreaterThan(0)
@@ -89,11 +89,11 @@ describe('ready file (ZooKeeper §2.3)', () => {
 
 describe('one transaction', () => {
   test('the reader sees old or new, wherever the writer comes between its requests', async () => {
-    for (let place = 0; place < 5; place++) {
-      const path = `/once/${place}`
+    for (let position = 0; position < 5; position++) {
+      const path = `/once/${position}`
       await publishAtOnce(writer, path, parts('old'))
       await reader.sync()
-      const client = interrupted(place, () => publishAtOnce(writer, path, parts('new')))
+      const client = interrupted(position, () => publishAtOnce(writer, path, parts('new')))
       expect([whole('old'), whole('new')]).toContain(wordsOf(await readAtOnce(client, path)))
       expect(wordsOf(await readAtOnce(reader, path))).toBe(whole('new'))
     }

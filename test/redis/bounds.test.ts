@@ -81,7 +81,7 @@ describe('connections that never log in', () => {
     expect(await answer(socket, 7)).toBe('+PONG\r\n')
   }
 
-  test('lose their places in time; who has logged in, or need not, may be silent', async () => {
+  test('lose their connection slots in time; who has logged in, or need not, may be silent', async () => {
     const bounds = { unauthenticated: { countMax: 10, timeoutMs: 200 } }
     const open = dial(await start({ bounds }))
     const asking = await start({ bounds, access })

@@ -102,8 +102,8 @@ describe('time', () => {
   })
 })
 
-describe('turns', () => {
-  test('a turn gathers what arrives at about the same moment', async () => {
+describe('iterations', () => {
+  test('an iteration gathers what arrives at about the same moment', async () => {
     const { scheduler, make } = world(20)
     const it = make('it')
     const seen: string[] = []
@@ -120,7 +120,7 @@ describe('turns', () => {
     expect(seen).toEqual(['event at 100', 'event at 110', 'end at 120', 'event at 200', 'end at 220'])
   })
 
-  test('where turns gather nothing, each event is one, and costs no other event', async () => {
+  test('where iterations gather nothing, each event is one, and costs no other event', async () => {
     const { scheduler, make } = world(0)
     const it = make('it')
     const seen: string[] = []
@@ -144,7 +144,7 @@ describe('turns', () => {
     expect(scheduler.count - before).toBe(1)
   })
 
-  test('no turn outlives its process, and none goes on for ever', async () => {
+  test('no iteration outlives its process, and none goes on for ever', async () => {
     const { scheduler, make, bugs } = world(0)
     const it = make('it')
     const seen: string[] = []

@@ -39,23 +39,23 @@ describe('events with a price', () => {
   })
 
   test.each([
-    ['each event is a turn of its own', 0, ['1 at 10', '1 at 20', '1 at 30', '1 at 40']],
-    ['a turn that gathers ends after the work that waits', 1, ['4 at 40']],
+    ['each event is an iteration of its own', 0, ['1 at 10', '1 at 20', '1 at 30', '1 at 40']],
+    ['an iteration that gathers ends after the work that waits', 1, ['4 at 40']],
   ])('%s', (_, iterationUs, expected) => {
     const { scheduler, process, work } = machine(iterationUs)
-    const turns: string[] = []
-    let inTurn = 0
+    const iterations: string[] = []
+    let inIteration = 0
     const endIteration = () => {
-      turns.push(`${inTurn} at ${scheduler.nowUs}`)
-      inTurn = 0
+      iterations.push(`${inIteration} at ${scheduler.nowUs}`)
+      inIteration = 0
     }
     for (let i = 0; i < 4; i++)
       work(10, () => {
-        inTurn++
+        inIteration++
         process.atIterationEnd(endIteration)
       })
     scheduler.runFor(1e6)
-    expect(turns).toEqual(expected)
+    expect(iterations).toEqual(expected)
   })
 
   test('the card sends one message behind the other, and the receiver pays before it hears one', () => {

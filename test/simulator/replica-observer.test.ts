@@ -82,7 +82,7 @@ test('who serves is named by its configuration', () => {
   expect(look).toThrow(/HandoffBeforeServing.*incarnation 2/)
 })
 
-test('no read joins a question in flight', () => {
+test('no read joins a query in flight', () => {
   const { replica, look } = world()
   const read = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
   replica.query = { id: 1, kind: 'version', askedAt: asMillis(5), reads: [read(5)] }

@@ -122,7 +122,7 @@ describe('the committed tree', () => {
     expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(false)
   })
 
-  test('SessionFifo: a write out of its turn, a session that is given back', () => {
+  test('SessionFifo: a write out of order, a session that is given back', () => {
     const log = new Log()
     const session = log.begin()
     const write = (order: number, connection = OWNER.connection) => {

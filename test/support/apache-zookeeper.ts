@@ -13,9 +13,9 @@ interface ApacheZooKeeper {
   readonly tickMs: number
   /** Returns the leader's index in `addresses`. */
   leader(): Promise<number>
-  kill(place: number): Promise<void>
-  restart(place: number): Promise<void>
-  signal(place: number, signal: NodeJS.Signals): void
+  kill(index: number): Promise<void>
+  restart(index: number): Promise<void>
+  signal(index: number, signal: NodeJS.Signals): void
 }
 
 /** @throws with installation advice if Apache ZooKeeper is not installed. */
@@ -28,20 +28,20 @@ export async function withApacheZooKeeper(
   if (missing !== null) throw new Error(missing)
   const directory = mkdtempSync(join(tmpdir(), 'catenary-zookeeper-'))
   const { group, members } = await startMembers(peer, { directory, durability: 'durable', replicas: 3 })
-  const nameAt = (place: number) => members[place]?.name ?? ''
+  const nameAt = (index: number) => members[index]?.name ?? ''
   try {
     await story({
       addresses: members.map(({ ports }) => `127.0.0.1:${ports[0]}`),
       tickMs,
       leader: async () => {
-        for (const [place, { ports }] of members.entries())
-          if ((await modeOf(ports[0]).catch(() => null)) === 'leader') return place
+        for (const [index, { ports }] of members.entries())
+          if ((await modeOf(ports[0]).catch(() => null)) === 'leader') return index
         throw new Error('Apache ZooKeeper has no leader')
       },
-      kill: (place) => group.kill(nameAt(place)),
-      restart: (place) => group.restart(nameAt(place)),
-      signal: (place, signal) => {
-        const running = group.running.find(({ name }) => name === nameAt(place))
+      kill: (index) => group.kill(nameAt(index)),
+      restart: (index) => group.restart(nameAt(index)),
+      signal: (index, signal) => {
+        const running = group.running.find(({ name }) => name === nameAt(index))
         if (running !== undefined) process.kill(running.pid, signal)
       },
     })

@@ -89,7 +89,8 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
     const head = world.config.members[0]
     return head !== undefined && rng.chance(0.8) ? world.server(head.server) : some()
   }
-  const place = (event: ReplicaEvent): ChainServer => (event.type === 'write' ? headOrSome() : memberOrSome())
+  const destinationOf = (event: ReplicaEvent): ChainServer =>
+    event.type === 'write' ? headOrSome() : memberOrSome()
   const upOr = (server: ChainServer, event: ReplicaEvent, more: readonly ReplicaEvent[] = []) => {
     if (server.up) server.iterate([...more, event])
     else if (event.type === 'read' || event.type === 'write') clients.onLost([event.request])
@@ -147,7 +148,7 @@ function actionsOf(world: ChainWorld, clients: Clients, faults: Rng): [number, (
       14,
       () => {
         const event = clients.request({ weak })
-        upOr(place(event), event)
+        upOr(destinationOf(event), event)
       },
     ],
     [

@@ -58,17 +58,17 @@ let shortKeys = 0
 class Keys {
   readonly #case = ++made
 
-  /** @param place - the key's index, if a command has several keys. */
-  of(bytes: number, place = 0): Buffer {
+  /** @param keyIndex - the key's index, if a command has several keys. */
+  of(bytes: number, keyIndex = 0): Buffer {
     if (bytes === 1) return Buffer.of(shortKeys++)
-    const name = Buffer.from(`${this.#case}:${place}:`.padEnd(12, '.'))
+    const name = Buffer.from(`${this.#case}:${keyIndex}:`.padEnd(12, '.'))
     return bytes === 0 ? Buffer.alloc(0) : Buffer.alloc(bytes, name)
   }
 
   many({ keysPerCommand, keyBytes }: Numbers): Buffer[] {
     // The total size of a command's keys is limited, so use short keys when there are very many.
     const bytes = keysPerCommand < EDGES.keysPerCommand.greatest ? keyBytes : Math.min(keyBytes, 128)
-    return Array.from({ length: keysPerCommand }, (_, place) => this.of(bytes, place))
+    return Array.from({ length: keysPerCommand }, (_, keyIndex) => this.of(bytes, keyIndex))
   }
 
   /** Path of a znode. */

@@ -207,11 +207,11 @@ export class FakeCluster {
     }
     if (command.type === 'call') return { type: 'values', values: [null], committed: true, at }
     const { prefix, after, limit } = command
-    const place = [...this.map.chains].findIndex((config) => config.chain === chain)
+    const chainIndex = [...this.map.chains].findIndex((config) => config.chain === chain)
     const keys = [...this.#values.keys()]
       .filter((key) => key.startsWith(prefix) && (after === null || key > after))
       // Keys are assigned to chains by their last character, so that tests know the chain of each key.
-      .filter((key) => key.charCodeAt(key.length - 1) % this.map.chains.length === place)
+      .filter((key) => key.charCodeAt(key.length - 1) % this.map.chains.length === chainIndex)
       .sort()
     const page = keys.slice(0, limit)
     const values = page.flatMap((key) => this.#values.get(key) ?? [])

@@ -38,9 +38,9 @@ export class IterationStore extends ForgetfulStore {
 
   /** Simulates a crash, which loses a random number of the unflushed iterations. */
   crash(rng: Rng): void {
-    const turns = this.sealed.length
-    const kept = rng.chance(0.3) ? turns : rng.below(turns + 1)
-    this.#states.length -= turns - kept
+    const iterations = this.sealed.length
+    const kept = rng.chance(0.3) ? iterations : rng.below(iterations + 1)
+    this.#states.length -= iterations - kept
     this.#writes.length = this.#states.at(-1) ?? 0
     this.forget(kept)
   }

@@ -496,6 +496,6 @@ function showServer({ id, replica }: ChainServer): string {
       ? 'member'
       : config?.joining?.server === id
         ? 'joiner'
-        : 'stranger'
+        : 'outsider'
   return `${id} ${role} epoch=${config?.epoch ?? 0}${serving ? ' serving' : ''} last=${showPosition(log.lastPosition)} durable=${durableOf(replica)} commit=${log.commit.seq} keys=${replica.store.keyCount}`
 }

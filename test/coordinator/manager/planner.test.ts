@@ -89,17 +89,17 @@ describe('creation', () => {
 })
 
 describe('OneCluster: servers with data of another cluster', () => {
-  const stranger = server('n4', { clusterId: 'y' })
+  const unknownServer = server('n4', { clusterId: 'y' })
 
   test('get no chain, whoever else is there', () => {
-    expect(next({ servers: [server('n1'), server('n2'), stranger] })).toMatch(
+    expect(next({ servers: [server('n1'), server('n2'), unknownServer] })).toMatch(
       /^nothing: n4 holds data of cluster "y"/,
     )
-    expect(next({ servers: [...three, stranger], factor: 4 })).toMatch(/^nothing: n4 holds data/)
+    expect(next({ servers: [...three, unknownServer], factor: 4 })).toMatch(/^nothing: n4 holds data/)
   })
 
   test('are no spares, and no members that live', () => {
-    const servers = [server('n1'), server('n2'), stranger]
+    const servers = [server('n1'), server('n2'), unknownServer]
     expect(next({ servers, chain: config(4, 'n1 n2') })).toMatch(/^nothing: n4 holds data/)
     expect(next({ servers, chain: config(4, 'n1 n2 n4') })).toBe('drop-gone: n1 n2')
   })

@@ -7,7 +7,7 @@ import { Cluster } from './cluster.ts'
 function run(size: number, seed: number, spare = 0): Cluster {
   const cluster = new Cluster(seed, size, spare)
   try {
-    for (let turn = 0; turn < 3000; turn += 1) cluster.turn()
+    for (let event = 0; event < 3000; event += 1) cluster.runRandomEvent()
     cluster.heal(300)
   } catch (cause) {
     throw new Error(`size ${size}, seed ${seed}, spare ${spare}: ${cluster.describe()}`, { cause })

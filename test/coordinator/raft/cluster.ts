@@ -123,7 +123,7 @@ export class Cluster {
   }
 
   /** Runs one random event. */
-  turn(): void {
+  runRandomEvent(): void {
     const rng = this.#rng
     const node = this.#pick()
     if (rng.chance(this.faults.crash)) return this.#crash(node)

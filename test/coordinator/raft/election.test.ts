@@ -118,7 +118,7 @@ describe('votes (Raft §5.2)', () => {
     ])
   })
 
-  test('late, refused, repeated and strangers’ replies count for nothing', () => {
+  test('late, refused and repeated replies, and those of unknown servers, count for nothing', () => {
     const member = new Member({ voters: ['a', 'b', 'c', 'd', 'e'] })
     member.tick(electionTicksMin)
     for (const from of [B, C])

@@ -5,7 +5,7 @@ import { EntryList, PACKED_TOGETHER } from '../../../coordinator/raft/entry-list
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
-const TURNS = 60
+const ITERATIONS = 60
 const RUN = PACKED_TOGETHER
 
 function entryAt(index: number, rng: Rng): LogEntry {
@@ -26,7 +26,7 @@ test.each([1, 2, 3, 4])('is what an array would be: seed %i', (seed) => {
   let model: LogEntry[] = []
   let next = 1 + rng.below(1000)
   const given: { readonly entries: LogEntry[]; readonly gists: unknown[] }[] = []
-  for (let turn = 0; turn < TURNS; turn++) {
+  for (let iteration = 0; iteration < ITERATIONS; iteration++) {
     const kind = rng.below(4)
     if (kind < 2)
       for (let count = rng.below(3 * RUN); count > 0; count--, next++) {

@@ -43,7 +43,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     expect(leader.propose('x').of('proposed')).toHaveLength(1)
   })
 
-  test('no effect elsewhere, to itself, to a stranger', () => {
+  test('no effect elsewhere, to itself, to an unknown server', () => {
     const leader = new Member()
     expect(leader.step({ type: 'transfer-leadership', to: B }).all).toEqual([])
     elect(leader)

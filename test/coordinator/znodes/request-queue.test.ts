@@ -116,7 +116,7 @@ describe('order within a session (SessionFifo)', () => {
     expect(member.request(2, -2, ping)).toEqual(['reply 2 xid=-2 zxid=2 ping'])
   })
 
-  test('a write that fails is answered in its turn', () => {
+  test('a write that fails is answered in order', () => {
     const { member } = openMember()
     member.request(1, 1, remove('/none'))
     member.request(1, 2, getChildren('/'))
@@ -127,7 +127,7 @@ describe('order within a session (SessionFifo)', () => {
     ])
   })
 
-  test('a packet that the listener refuses is answered in its turn', () => {
+  test('a packet that the listener refuses is answered in order', () => {
     const { member } = openMember()
     const refuse = { type: 'refuse', connection: 1 } as const
     member.request(1, 1, create('/a'))
@@ -362,7 +362,7 @@ describe('the end of a session', () => {
     expect(member.tree.nodes.has('/late')).toBe(false)
   })
 
-  test('closeSession behind a sync still leaves in its turn', () => {
+  test('closeSession behind a sync still leaves in order', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     member.request(1, 2, closeSession)

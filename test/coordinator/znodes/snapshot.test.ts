@@ -41,14 +41,14 @@ const step = fc.record({
   /** Picks one of the existing sessions. */
   session: fc.nat(5),
   /** 0 sends as the session's real owner. Other values send as a wrong owner. */
-  stranger: fc.constantFrom(0, 0, 0, 0, 0, 1, 2),
+  wrongOwner: fc.constantFrom(0, 0, 0, 0, 0, 1, 2),
   /** The offset from the correct order number. 0 means no mistake. */
   slip: fc.constantFrom(0, 0, 0, 0, 0, 0, -1, 1),
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
 /** Converts a random step into a command for the current state of the tree. */
-function commandOf(tree: ZnodeTree, { op, session: pick, stranger, slip }: Step): Command {
+function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, slip }: Step): Command {
   const timeWallMs = 1_000 + tree.zxid
   const sessions = [...tree.sessions.values()]
   const session = sessions[pick % Math.max(1, sessions.length)]
@@ -66,7 +66,7 @@ function commandOf(tree: ZnodeTree, { op, session: pick, stranger, slip }: Step)
   if (op.type === 'expire-session' || op.type === 'noop') {
     return { timeWallMs, session: session.id, owner: null, order: 0, identities: null, op }
   }
-  const owner = stranger === 0 ? session.owner : { member: stranger, connection: tree.zxid + 1 }
+  const owner = wrongOwner === 0 ? session.owner : { member: wrongOwner, connection: tree.zxid + 1 }
   return { timeWallMs, session: session.id, owner, order: session.order + 1 + slip, identities: null, op }
 }
 

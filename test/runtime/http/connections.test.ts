@@ -49,7 +49,7 @@ test('who has asked and stays makes room for who has just come', () => {
   expect([newcomer.destroyed, other.destroyed]).toEqual([false, false])
 })
 
-test('who waits for an answer stays; another network has places of its own', () => {
+test('who waits for an answer stays; another network has connection slots of its own', () => {
   const { open, ask } = listener()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
   const asked = waiting.map(ask)

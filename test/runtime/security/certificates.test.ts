@@ -64,9 +64,15 @@ async function dial(certificate: Certificate, connectTimeoutMs = 10_000): Promis
 }
 
 function get(certificate: Certificate, path: string): Promise<number | undefined> {
-  const question = { host: HOST, port: cluster.ports.http, path, tls: as(certificate), authorization: null }
+  const requestOptions = {
+    host: HOST,
+    port: cluster.ports.http,
+    path,
+    tls: as(certificate),
+    authorization: null,
+  }
   return new Promise((resolve, reject) => {
-    httpGet(question, (response) => resolve(response.resume().statusCode)).on('error', reject)
+    httpGet(requestOptions, (response) => resolve(response.resume().statusCode)).on('error', reject)
   })
 }
 

@@ -74,9 +74,9 @@ afterAll(async () => {
 })
 
 function ask(port: number, path: string, more: object = {}): Promise<string> {
-  const question = { host: HOST, port, path, tls, authorization: memberAuthorization(secret), ...more }
+  const requestOptions = { host: HOST, port, path, tls, authorization: memberAuthorization(secret), ...more }
   return new Promise((resolve, reject) => {
-    const request = httpGet(question, (response) => {
+    const request = httpGet(requestOptions, (response) => {
       let text = ''
       response.on('data', (chunk) => {
         text += chunk
@@ -126,12 +126,12 @@ test('the ZooKeeper listener', async () => {
 })
 
 test('who has no secret may not change the ensemble, although at the same machine', async () => {
-  const stranger = coordinator({ servers: `${HOST}:${ports.client}`, tls })
+  const unauthenticated = coordinator({ servers: `${HOST}:${ports.client}`, tls })
   const row = `server.2=${HOST}:1:1:observer;${HOST}:1`
-  await expect(stranger.reconfig({ joining: row })).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await expect(unauthenticated.reconfig({ joining: row })).rejects.toMatchObject({ code: 'NO_AUTH' })
   // Member 2 does not exist, so this request changes nothing and succeeds at once.
   await expect(operator.reconfig({ leaving: '2' })).resolves.toBeDefined()
-  await stranger.close()
+  await unauthenticated.close()
 })
 
 test('catenary health sees every process, and how long its certificate lasts', async () => {

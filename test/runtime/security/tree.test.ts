@@ -55,49 +55,49 @@ const codeOf = (work: Promise<unknown>) =>
 describe('the tree of a cluster with a secret', () => {
   test('what was open is closed, and stays closed', async () => {
     const open = startManager({ coordinator: servers, name: 'open', options: OPTIONS, logger: silent })
-    const stranger = session()
-    await eventually('a cluster', async () => (await stranger.exists('/catenary/cluster')) !== null)
+    const unauthenticated = session()
+    await eventually('a cluster', async () => (await unauthenticated.exists('/catenary/cluster')) !== null)
     await open.stop()
-    await stranger.ensurePath('/catenary/chains/c0/synced')
-    await stranger.create('/elsewhere', 'of no concern')
+    await unauthenticated.ensurePath('/catenary/chains/c0/synced')
+    await unauthenticated.create('/elsewhere', 'of no concern')
 
     const access = treeAccess(SECRET)
     const manager = startManager({ coordinator: servers, name: 'closed', options: OPTIONS, logger, access })
     await eventually('a word about it', () => said.some((line) => /were open to others/.test(line)))
     for (const path of ['/catenary', '/catenary/cluster', '/catenary/chains/c0/synced']) {
-      expect(await codeOf(stranger.getData(path)), path).toBe('NO_AUTH')
-      expect(await codeOf(stranger.setData(path, 'x')), path).toBe('NO_AUTH')
-      expect(await codeOf(stranger.create(`${path}/x`, null)), path).toBe('NO_AUTH')
-      expect(await codeOf(stranger.getChildren(path)), path).toBe('NO_AUTH')
-      expect(await codeOf(stranger.getAcl(path)), path).toBe('NO_AUTH')
+      expect(await codeOf(unauthenticated.getData(path)), path).toBe('NO_AUTH')
+      expect(await codeOf(unauthenticated.setData(path, 'x')), path).toBe('NO_AUTH')
+      expect(await codeOf(unauthenticated.create(`${path}/x`, null)), path).toBe('NO_AUTH')
+      expect(await codeOf(unauthenticated.getChildren(path)), path).toBe('NO_AUTH')
+      expect(await codeOf(unauthenticated.getAcl(path)), path).toBe('NO_AUTH')
     }
-    expect(await codeOf(stranger.delete('/catenary/chains/c0/synced'))).toBe('NO_AUTH')
-    expect(await codeOf(stranger.create('/zookeeper/quota/catenary/zookeeper_limits', 'count=1'))).toBe(
-      'NO_AUTH',
-    )
-    expect(await codeOf(stranger.getData('/elsewhere'))).toBe('done')
+    expect(await codeOf(unauthenticated.delete('/catenary/chains/c0/synced'))).toBe('NO_AUTH')
+    expect(
+      await codeOf(unauthenticated.create('/zookeeper/quota/catenary/zookeeper_limits', 'count=1')),
+    ).toBe('NO_AUTH')
+    expect(await codeOf(unauthenticated.getData('/elsewhere'))).toBe('done')
 
     const guesser = session({ auth: [{ scheme: 'digest', auth: 'catenary:guess' }] })
     expect(await codeOf(guesser.getData('/catenary/cluster'))).toBe('NO_AUTH')
     const operator = session(access)
     await operator.create('/catenary/users', null)
-    expect(await codeOf(stranger.getChildren('/catenary/users'))).toBe('NO_AUTH')
+    expect(await codeOf(unauthenticated.getChildren('/catenary/users'))).toBe('NO_AUTH')
     await manager.stop()
   })
 
-  test('the place of its quota is kept: nobody can delete it, and set limits', async () => {
+  test('the znode of its quota is guarded: nobody can delete it, and set limits', async () => {
     await expectGuarded(session(), session(treeAccess(SECRET)))
   })
 
   test('a quota that somebody has set does not keep the manager from its office', async () => {
-    const [stranger, operator] = [session(), session(treeAccess(SECRET))]
+    const [unauthenticated, operator] = [session(), session(treeAccess(SECRET))]
     const [quota, open] = ['/zookeeper/quota/catenary', { acl: EVERYBODY }]
     await operator.setAcl(quota, EVERYBODY)
-    const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => stranger.getAcl(path)))
-    await stranger.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', open)
-    await stranger.create(`${quota}/zookeeper_stats`, null, open)
+    const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => unauthenticated.getAcl(path)))
+    await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', open)
+    await unauthenticated.create(`${quota}/zookeeper_stats`, null, open)
     // Make the parents read-only. The manager must recover without write access to them.
-    for (const path of ['/', '/zookeeper/quota']) await stranger.setAcl(path, READ_ONLY)
+    for (const path of ['/', '/zookeeper/quota']) await unauthenticated.setAcl(path, READ_ONLY)
     expect(await codeOf(operator.create('/catenary/more', null))).toBe('QUOTA_EXCEEDED')
 
     said.length = 0
@@ -109,7 +109,7 @@ describe('the tree of a cluster with a secret', () => {
     const administrator = session({ auth: [{ scheme: 'digest', auth: 'super:test' }] })
     for (const [i, path] of ['/', '/zookeeper/quota'].entries())
       await administrator.setAcl(path, acls[i]?.acl ?? [])
-    await expectGuarded(stranger, operator)
+    await expectGuarded(unauthenticated, operator)
   })
 
   test('another secret takes the tree over, with the former at hand', async () => {

@@ -35,7 +35,7 @@ const entry = (seq: number, name: string, value: Uint8Array): Entry => ({
   writes: [{ key: asKey(name), value, expiresAtWallMs: asMillis(0) }],
   sessions: null,
 })
-const turn = () => new Promise((resolve) => setImmediate(resolve))
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
 describe('reaching the disk', () => {
   test('flush names a position that covers the call, and onFlushed only goes on', async () => {
@@ -44,7 +44,7 @@ describe('reaching the disk', () => {
     for (let seq = 1; seq <= 1000; seq++) {
       store.apply(entry(seq, `k${seq % 300}`, new Uint8Array(100)))
       if (seq % 200 === 0) expect((await store.flush()).seq).toBe(seq)
-      if (seq % 30 === 0) await turn()
+      if (seq % 30 === 0) await nextIteration()
     }
     expect(flushed).toEqual(flushed.toSorted((a, b) => a - b))
     expect(flushed.at(-1)).toBe(1000)
@@ -140,7 +140,7 @@ describe('reaching the disk', () => {
     const store = start()
     for (let seq = 1; seq <= 30_000; seq++) {
       store.apply(entry(seq, `key:${seq}`, new Uint8Array(100)))
-      if (seq % 1000 === 0) await turn()
+      if (seq % 1000 === 0) await nextIteration()
     }
     await store.close()
     const again = start()

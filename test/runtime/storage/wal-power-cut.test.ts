@@ -111,16 +111,16 @@ function payload(rng: Rng): Uint8Array {
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 
-function replayed(place: string): { wal: Wal; payloads: string[] } {
-  const { wal, replay } = openWal({ directory: place, owner: OWNER, fsync: 'never' })
+function replayed(walDirectory: string): { wal: Wal; payloads: string[] } {
+  const { wal, replay } = openWal({ directory: walDirectory, owner: OWNER, fsync: 'never' })
   return { wal, payloads: [...replay()].map((record) => hex(record.payload)) }
 }
 
 /** Creates a directory whose log file has this content. */
-function placed(image: Buffer): string {
-  const place = fs.mkdtempSync(join(directory, 'image-'))
-  fs.writeFileSync(segment(place), image)
-  return place
+function directoryWith(image: Buffer): string {
+  const walDirectory = fs.mkdtempSync(join(directory, 'image-'))
+  fs.writeFileSync(segment(walDirectory), image)
+  return walDirectory
 }
 
 /**
@@ -128,11 +128,11 @@ function placed(image: Buffer): string {
  * write.
  */
 async function writtenLog(rng: Rng) {
-  const place = fs.mkdtempSync(join(directory, 'log-'))
-  const { wal, replay } = openWal({ directory: place, owner: OWNER })
+  const walDirectory = fs.mkdtempSync(join(directory, 'log-'))
+  const { wal, replay } = openWal({ directory: walDirectory, owner: OWNER })
   expect([...replay()]).toEqual([])
   const disk = new Disk()
-  disk.watch(segment(place))
+  disk.watch(segment(walDirectory))
   const appended: string[] = []
   let lastSynced = 0
   for (let write = rng.below(6); write >= 0; write--) {
@@ -148,7 +148,7 @@ async function writtenLog(rng: Rng) {
     if (!isLast) await disk.finishSync(wal)
   }
   vi.restoreAllMocks()
-  fs.rmSync(place, { recursive: true })
+  fs.rmSync(walDirectory, { recursive: true })
   return { disk, appended, durable: wal.durablePosition, lastSynced }
 }
 
@@ -159,14 +159,14 @@ describe('a power cut', () => {
       const rng = new Rng(seed)
       const { disk, appended, durable } = await writtenLog(rng)
       for (let cut = 0; cut < 4; cut++) {
-        const place = placed(disk.cut(rng))
-        const { wal, payloads } = replayed(place)
+        const walDirectory = directoryWith(disk.cut(rng))
+        const { wal, payloads } = replayed(walDirectory)
         expect(payloads.length).toBeGreaterThanOrEqual(durable)
         expect(payloads).toEqual(appended.slice(0, payloads.length))
         if (wal.tornTail !== null) cuts++
         wal.append(1, Buffer.from('later'))
         await wal.close()
-        const again = replayed(place)
+        const again = replayed(walDirectory)
         expect(again.payloads).toEqual([...payloads, hex(Buffer.from('later'))])
         await again.wal.close()
       }
@@ -185,8 +185,8 @@ describe('a power cut', () => {
         const image = disk.cut(rng)
         const at = from + rng.below(to - from)
         image[at] = (image[at] ?? 0) ^ (1 << rng.below(8))
-        const place = placed(image)
-        expect(() => replayed(place)).toThrow(WalCorruptError)
+        const walDirectory = directoryWith(image)
+        expect(() => replayed(walDirectory)).toThrow(WalCorruptError)
       }
     }
     expect(flips).toBeGreaterThan(60)

@@ -78,7 +78,7 @@ describe('appending and replaying', () => {
 })
 
 describe('durability', () => {
-  test('sync: one fdatasync for a turn, and one for all that came while it ran', async () => {
+  test('sync: one fdatasync for an iteration, and one for all that came while it ran', async () => {
     const writes = vi.spyOn(fs, 'writevSync')
     const syncs = vi.spyOn(fs, 'fdatasync')
     const durable: number[] = []

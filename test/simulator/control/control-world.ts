@@ -75,7 +75,7 @@ export interface ManagerProcess {
  */
 export class PretendServer implements MembershipServer {
   readonly process: SimProcess
-  readonly #place: SimSite
+  readonly #site: SimSite
   readonly #coordinators: readonly string[]
   readonly id
   readonly clock
@@ -97,10 +97,10 @@ export class PretendServer implements MembershipServer {
   onConfig: (config: ChainConfig) => void = () => {}
   onServer: () => void = () => {}
 
-  constructor(place: SimSite, coordinators: readonly string[]) {
-    const { process } = place
+  constructor(site: SimSite, coordinators: readonly string[]) {
+    const { process } = site
     this.process = process
-    this.#place = place
+    this.#site = site
     this.#coordinators = coordinators
     this.id = asServerId(process.name)
     this.clock = { nowMs: () => process.nowMs() }
@@ -111,7 +111,7 @@ export class PretendServer implements MembershipServer {
     this.leaseUntilMs = 0
     this.incarnation = asIncarnation(this.incarnation + 1)
     this.process.start(() => {
-      this.membership = new SimMembership(this.#place, {
+      this.membership = new SimMembership(this.#site, {
         server: this,
         clusterId: CLUSTER.clusterId,
         coordinators: this.#coordinators,

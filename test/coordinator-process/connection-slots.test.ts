@@ -12,7 +12,7 @@ import { expectGuarded } from '../support/quota-guard.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, Expired, RawClient } from './raw-client.ts'
 
-const PLACES = 5
+const CONNECTION_SLOTS = 5
 /** A long session timeout, because these clients send no pings. */
 const LONG = { timeoutMs: 40_000 }
 const MEMBER = { scheme: 'digest', auth: 'catenary:secret' }
@@ -22,7 +22,7 @@ const clients: CoordinatorClient[] = []
 
 beforeAll(async () => {
   const trusted = [{ scheme: 'digest', id: digestIdOf(MEMBER.auth) }]
-  ensemble = await Ensemble.start(1, { maxClientConnections: PLACES, trusted })
+  ensemble = await Ensemble.start(1, { maxClientConnections: CONNECTION_SLOTS, trusted })
 })
 afterAll(async () => {
   for (const client of clients) await client.close()
@@ -52,12 +52,12 @@ test('who knows the id of a session, and not its password, does not end its conn
   await client.close()
 })
 
-test('strangers who take all places of an address do not keep out who belongs to the cluster', async () => {
+test('unauthenticated clients that take all connection slots of an address do not keep out the cluster’s processes', async () => {
   const before = member()
   await before.create('/before', null, { ephemeral: true })
-  const strangers: RawClient[] = []
+  const rawClients: RawClient[] = []
   // An authenticated member of the cluster uses no connection slot, so all slots are still free.
-  while (strangers.length < PLACES) strangers.push(await ensemble.connect(1, LONG))
+  while (rawClients.length < CONNECTION_SLOTS) rawClients.push(await ensemble.connect(1, LONG))
   await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
 
   const silent: Socket[] = Array.from({ length: 50 }, () => {
@@ -76,22 +76,22 @@ test('strangers who take all places of an address do not keep out who belongs to
   await guesser.close()
   await eventually('those who show nothing are sent away', () => silent.every(({ destroyed }) => destroyed))
 
-  for (const stranger of strangers) await stranger.hangUp()
+  for (const rawClient of rawClients) await rawClient.hangUp()
   await (await ensemble.connect(1)).close()
 })
 
-test('who belongs to the cluster gets what a stranger has locked', async () => {
-  const stranger = coordinator({
+test('a process of the cluster gets what an unauthenticated client has locked', async () => {
+  const unauthenticated = coordinator({
     servers: ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`),
     auth: [{ scheme: 'digest', auth: 'eve:x' }],
   })
-  clients.push(stranger)
+  clients.push(unauthenticated)
   const acl = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
   const quota = '/zookeeper/quota/catenary'
-  await stranger.create('/catenary', 'of Eve', { acl })
-  await stranger.create(quota, null, { acl })
-  await stranger.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', { acl })
-  await stranger.create(`${quota}/zookeeper_stats`, null, { acl })
+  await unauthenticated.create('/catenary', 'of Eve', { acl })
+  await unauthenticated.create(quota, null, { acl })
+  await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', { acl })
+  await unauthenticated.create(`${quota}/zookeeper_stats`, null, { acl })
 
   const access = treeAccess({ coordinatorPassword: 'secret' })
   const { host, port } = ensemble.addressOf(1)
@@ -109,11 +109,11 @@ test('who belongs to the cluster gets what a stranger has locked', async () => {
   const operator = coordinator({ servers, ...access })
   clients.push(operator)
   await eventually('the tree is closed', () =>
-    stranger.getData('/catenary').then(
+    unauthenticated.getData('/catenary').then(
       () => false,
       ({ code }) => code === 'NO_AUTH',
     ),
   )
-  await expectGuarded(stranger, operator)
+  await expectGuarded(unauthenticated, operator)
   await manager.stop()
 })

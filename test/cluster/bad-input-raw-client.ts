@@ -14,13 +14,13 @@ import { checkLogs, LONG_SESSION_MS, startTestCluster, type TestCluster, until }
 import { ClusterLoad } from '../support/cluster-load.ts'
 
 const HOST = '127.0.0.1'
-let strangers = 0
+let rawClientCount = 0
 
 export const helloOf = (from: string, listens = false): Uint8Array =>
   encodeFrame(encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none', versions: VERSIONS }))
 
 /** A raw connection to a native port, on which the hello has been sent. */
-export class Stranger {
+export class RawNativeClient {
   readonly replies: ServerMessage[] = []
   readonly socket: Socket
   isClosed = false
@@ -42,7 +42,7 @@ export class Stranger {
         this.#greeted = true
       }
     })
-    this.socket.write(helloOf(options.from ?? `client-stranger-${++strangers}`, options.listens))
+    this.socket.write(helloOf(options.from ?? `client-raw-${++rawClientCount}`, options.listens))
   }
 
   /** Whether its hello was answered. */

@@ -18,11 +18,11 @@ import {
   helloOf,
   knockAt,
   put,
+  RawNativeClient,
   read,
-  Stranger,
   throwAt,
   write,
-} from './bad-input-stranger.ts'
+} from './bad-input-raw-client.ts'
 
 const MIB = 1024 * 1024
 /**
@@ -89,9 +89,9 @@ describe('not our protocol', () => {
       helloOf('x y'),
       helloOf(''),
       helloOf('n2', true),
-      Buffer.concat([helloOf('stranger-1'), randomBytes(10_000)]),
-      Buffer.concat([helloOf('stranger-2'), encodeFrame(randomBytes(500))]),
-      Buffer.concat([helloOf('stranger-3'), length(60 * MIB), bytes(1000)]),
+      Buffer.concat([helloOf('unknown-1'), randomBytes(10_000)]),
+      Buffer.concat([helloOf('unknown-2'), encodeFrame(randomBytes(500))]),
+      Buffer.concat([helloOf('unknown-3'), length(60 * MIB), bytes(1000)]),
       Buffer.concat([helloOf('coordinator-2', true), encodeFrame(randomBytes(500))]),
     ]
     await Promise.all(garbage.map((one) => throwAt(port, one)))
@@ -120,19 +120,19 @@ describe('not our protocol', () => {
     ])
     for (let round = 0; round < 300; round++) {
       const mutant = Uint8Array.from(payload)
-      for (const [place, byte] of [randomBytes(2), randomBytes(2)].map((pair) => [
+      for (const [offset, byte] of [randomBytes(2), randomBytes(2)].map((pair) => [
         pair[0] ?? 0,
         pair[1] ?? 0,
       ]))
-        mutant[(place ?? 0) % mutant.length] = byte ?? 0
-      const stranger = new Stranger(cluster.port('n1'))
-      stranger.payload(mutant)
+        mutant[(offset ?? 0) % mutant.length] = byte ?? 0
+      const rawClient = new RawNativeClient(cluster.port('n1'))
+      rawClient.payload(mutant)
       if (round % 50 === 0)
-        await until('it is heard', () => stranger.isClosed || stranger.replies.length > 0, 5000).catch(
+        await until('it is heard', () => rawClient.isClosed || rawClient.replies.length > 0, 5000).catch(
           () => {},
         )
       else await sleep(2)
-      stranger.end()
+      rawClient.end()
     }
     expect(await membersOf(cluster)).toHaveLength(3)
   })
@@ -148,10 +148,10 @@ describe('not our protocol', () => {
     const entries = Buffer.alloc(10 * MIB)
     entries.set(rawPayload(3, 'c0', 0, 1, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 4))
     for (const payload of [keys, manyMessages, entries, Buffer.alloc(5 * MIB, 0x91)]) {
-      const stranger = new Stranger(cluster.port(head))
-      await until('it is greeted', () => stranger.isGreeted)
-      stranger.payload(payload)
-      await until('it is cut off', () => stranger.isClosed)
+      const rawClient = new RawNativeClient(cluster.port(head))
+      await until('it is greeted', () => rawClient.isGreeted)
+      rawClient.payload(payload)
+      await until('it is cut off', () => rawClient.isClosed)
     }
     expect(await memoryOf(head)).toBeLessThan(RESIDENT_MAX)
   })
@@ -162,22 +162,22 @@ describe('our protocol, ill used', () => {
     const { cluster, connect: open } = world()
     const head = await memberAt(cluster, 'head')
     await (await open()).put('heavy', bytes(8 * MIB))
-    const stranger = new Stranger(cluster.port(head))
-    await until('it is greeted', () => stranger.isGreeted)
-    stranger.socket.pause()
+    const rawClient = new RawNativeClient(cluster.port(head))
+    await until('it is greeted', () => rawClient.isGreeted)
+    rawClient.socket.pause()
     const asks = Array.from({ length: 4000 }, (_, call) =>
       read({ type: 'get', keys: [asKey('heavy')] })(call),
     )
     let highest = 0
     for (let round = 0; round < 3; round++) {
-      stranger.send(asks)
+      rawClient.send(asks)
       await sleep(300)
       highest = Math.max(highest, await memoryOf(head))
     }
     expect(highest).toBeLessThan(RESIDENT_MAX)
     // The server has stopped sending to the hostile client, and still serves other clients.
     expect((await (await open()).get('heavy'))?.value.length).toBe(8 * MIB)
-    stranger.socket.destroy()
+    rawClient.socket.destroy()
   })
 
   test('a client that sends one byte at a time', async () => {
@@ -216,9 +216,9 @@ describe('our protocol, ill used', () => {
 
   test('a client id that is used twice: the newer connection replaces the older', async () => {
     const { cluster } = world()
-    const first = new Stranger(cluster.port('n1'), { from: 'client-twin' })
+    const first = new RawNativeClient(cluster.port('n1'), { from: 'client-twin' })
     expect((await first.ask(write(put('twin', 1)))).type).toMatch(/write-reply|failed/)
-    const second = new Stranger(cluster.port('n1'), { from: 'client-twin' })
+    const second = new RawNativeClient(cluster.port('n1'), { from: 'client-twin' })
     expect((await second.ask(write(put('twin', 2)))).type).toMatch(/write-reply|failed/)
     await until('the first is gone', () => first.isClosed)
     expect((await second.ask(write(put('twin', 3)))).type).toMatch(/write-reply|failed/)
@@ -270,11 +270,11 @@ describe('our protocol, ill used', () => {
     const names = status.members.map(({ server }) => server)
     for (const target of names) {
       for (const from of [...names, 'n9', 'client-1']) {
-        const stranger = new Stranger(cluster.port(target), { from, listens: from !== 'client-1' })
-        await until('it is greeted', () => stranger.isGreeted)
-        stranger.payload(encodeChainBatch(items))
+        const rawClient = new RawNativeClient(cluster.port(target), { from, listens: from !== 'client-1' })
+        await until('it is greeted', () => rawClient.isGreeted)
+        rawClient.payload(encodeChainBatch(items))
         await sleep(20)
-        stranger.end()
+        rawClient.end()
       }
     }
     await cluster.untilWhole()
