@@ -107,7 +107,8 @@ function readSections(markdown) {
 }
 
 /**
- * Normalizes a paragraph to the table's style: no Markdown, no initial capital, no full stop and no label.
+ * Rewrites a paragraph of the documentation page so that it can be compared with a statement in `INVARIANTS`.
+ * It removes Markdown, the label "Statement:", the initial capital and the full stop.
  */
 function normalized(text) {
   const plain = text
@@ -119,7 +120,10 @@ function normalized(text) {
   return oneLine.charAt(0).toLowerCase() + oneLine.slice(1)
 }
 
-/** Checks that some code has each name as a string, as in `invariant('Name', ...)`. Comments do not count. */
+/**
+ * Checks that each invariant is asserted somewhere: its name must occur in the code as a string, as in
+ * `invariant('Name', ...)`. A name in a comment does not count.
+ */
 function checkAsserted(invariants) {
   const said = new Set()
   for (const folder of SOURCE_FOLDERS) {

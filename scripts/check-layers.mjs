@@ -33,7 +33,10 @@ const MAY_IMPORT = {
   scripts: [],
 }
 
-/** Why an edge is forbidden, if the general rule does not explain it. */
+/**
+ * Explanations for some forbidden imports, for which the general rule is not reason enough. A key names the
+ * importing layer and then the imported one.
+ */
 const WHY = {
   'runtime sim': 'what is deployed must not depend on what tests it',
   'chain coordinator': 'the two planes meet only in the server',
@@ -41,13 +44,17 @@ const WHY = {
 }
 
 /**
- * The core of `chain/` is its top level and these folders. Every other folder there is an extension, which
- * the core reaches only through its hooks. One file at the top composes them.
+ * The subfolders of `chain/` that belong to its core, together with its top-level files. Every other
+ * subfolder is an extension, which the core may call only through hooks. The file `CHAIN_COMPOSITION`
+ * connects the extensions to the core.
  */
 const CHAIN_CORE_FOLDERS = ['commands', 'recovery', 'store']
 const CHAIN_COMPOSITION = 'chain/extensions.ts'
 
-/** Folders of pure code. Whatever they import at run time must be pure, too. */
+/**
+ * Folders of pure code: state machines without a clock, random numbers or I/O. Whatever they import at run
+ * time must be pure, too.
+ */
 const CORES = [
   'protocol',
   'chain',
@@ -59,8 +66,9 @@ const CORES = [
 ]
 
 /**
- * Folders of code that also runs in virtual time. It may use promises, but no clocks, random numbers, timers
- * or Node.js modules; it gets those through ports. The same applies to everything that it imports.
+ * Folders of code that runs both in real processes and in the simulator. It may use promises. It may not use
+ * clocks, random numbers, timers or Node.js modules directly, but gets them through interfaces (ports) that
+ * the simulator can replace. The same applies to everything that it imports.
  */
 const PORTABLE = [
   'sim/client',
@@ -84,14 +92,15 @@ const PORTABLE = [
 ]
 
 /**
- * Code that runs in virtual time, but in no browser: whole runs, and the Redis listener with its scripts.
- * It is portable code that may use `Buffer`. The teaching page may not, so it cannot import this code.
+ * Code that the simulator runs only under Node.js, never in a browser: whole simulations, and the Redis
+ * listener with its scripts. It follows the rules of `PORTABLE`, but may also use `Buffer`. A browser has no
+ * `Buffer`, so the teaching page must not import this code.
  */
 const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
 
 /**
- * The only files of the portable code that may use Node.js. None uses it for a clock, a socket or random
- * numbers.
+ * Exceptions to the rule that simulated code uses nothing of Node.js: each file, with what it may use. None
+ * of them uses Node.js for a clock, a socket or random numbers.
  */
 const USES_NODE = {
   'redis/sha1.ts': ['node:crypto'],
@@ -99,13 +108,22 @@ const USES_NODE = {
   'sim/redis/settle-promises.ts': ['process'],
 }
 
-/** Packages without side effects, each with the only folder that may use it. Null means any folder. */
+/**
+ * The npm packages that pure code may import, because they have no side effects. The value is the only folder
+ * that may import the package, or null if any folder may.
+ */
 const PURE_PACKAGES = { msgpackr: 'protocol', valibot: null }
 
-/** Folders where `process` may be a simulated one. */
+/**
+ * Folders in which a variable may be named `process`, because there it can mean a simulated process and not
+ * the global of Node.js.
+ */
 const SIMULATED = ['replication', 'sim', 'compare', 'learn']
 
-/** Longer files and functions get a notice: a reason to look again, not a limit. Comments do not count. */
+/**
+ * The script prints a notice for a file or function with more lines than this, not counting comments. A
+ * notice does not fail the check.
+ */
 const LINES_NOTICED = { file: 500, function: 70 }
 const KEBAB_FOLDER = /^[a-z0-9]+(-[a-z0-9]+)*$/
 const KEBAB_FILE = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/

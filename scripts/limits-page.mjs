@@ -1,5 +1,6 @@
-// Prints docs/LIMITS.md with the values that the code has now. `npm run docs:limits` writes the page.
-// A constant is found by its name anywhere below a folder, so it may move there without a change here.
+// Prints the text of docs/LIMITS.md, with the current value of each limit from the source code. `npm run
+// docs:limits` writes it to that file. A constant is searched by name in a whole folder, so it can move to
+// another file of that folder without a change here.
 
 import { filesBelow, readArguments, readSource } from './source-files.mjs'
 import { syntaxOf } from './syntax.mjs'

@@ -4,14 +4,20 @@ const ASYNC = 'a core is one synchronous step; it puts effects into its outbox'
 const WORLD = 'a core knows nothing of the process that runs it'
 const RANDOM = 'a core draws from the Rng that it was given'
 
-/** Properties that identify Node's `process`, as opposed to a simulated process or a client in a history. */
+/**
+ * Properties of the Node.js global `process`. If code reads one of them from a variable named `process`, it
+ * means that global, and not a simulated process of the same name.
+ */
 const OF_NODE = new Set(
   'argv cpuUsage cwd emit env execPath exit exitCode hrtime kill memoryUsage nextTick off on once pid platform ppid stderr stdin stdout uptime version versions'.split(
     ' ',
   ),
 )
 
-/** Identifiers that a core may not use, and what to do instead. */
+/**
+ * Identifiers that a core (a pure state machine, without clock or I/O) may not use. Each has a hint about
+ * what to do instead.
+ */
 const IMPURE = new Map([
   ['Date', CLOCK],
   ['performance', CLOCK],
@@ -41,7 +47,10 @@ const IMPURE = new Map([
 export function impureWords({ visit, lineOf }, allowed) {
   const found = []
   const tell = (node, name, why) => found.push({ line: lineOf(node), name, what: `${name} (${why})` })
-  /** Names of members and keys. */
+  /**
+   * The syntax nodes that are property names, such as `process` in `stats.process`. They are no globals, so
+   * they are not reported.
+   */
   const own = new Set()
   const onKey = ({ key, computed }) => computed || own.add(key)
   const onFunction = (node) => node.async && !allowed.promises && tell(node, 'async', ASYNC)

@@ -29,7 +29,8 @@ async function runBoth() {
   const reports = ['real.json', 'virtual.json'].map((name) => join(folder, name))
   const [real, virtual] = await Promise.all([
     run([...VITEST, '--project=!virtual'], { report: reports[0] }),
-    // `--no-cache`, because both processes would write vitest's one file of test durations.
+    // With `--no-cache`, this process does not write vitest's file of test durations. The other process
+    // writes that same file.
     run(['nice', '-n', NICENESS, ...VITEST, '--project=virtual', '--no-cache'], {
       report: reports[1],
       holdsOutput: true,

@@ -1,4 +1,7 @@
-/** Rate limiters: each lets some requests through, and refuses the rest, also after the pause. */
+/**
+ * Runs rate limiter libraries. Each must allow some requests and refuse the rest. The limit must still hold
+ * after the pause in which the test may kill a server.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 import fastifyLimit from '@fastify/rate-limit'
 import Bottleneck from 'bottleneck'
@@ -33,7 +36,10 @@ await fastify.register(fastifyLimit, { max: 4, timeWindow: 600_000, redis: iored
 fastify.get('/', async () => 'ok')
 const inject = async () => (await fastify.inject('/')).statusCode
 
-/** Two limiters of one cluster, as in two processes, with jobs that wait for each other. */
+/**
+ * Two Bottleneck limiters share one limit of two concurrent jobs, as two processes of an application would.
+ * `errors` collects the errors of both.
+ */
 const errors = []
 const limiters = [1, 2].map(() => {
   const clientOptions = { host: '127.0.0.1', port }

@@ -1,4 +1,7 @@
-/** Locks and semaphores. A lock that was acquired before the pause is still held after it. */
+/**
+ * Runs libraries for locks and semaphores. A lock must still be held after the pause in which the test may
+ * kill a server.
+ */
 import { Redlock as Sesamecare } from '@sesamecare-oss/redlock'
 import Redis from 'ioredis'
 import { Mutex, Semaphore } from 'redis-semaphore'

@@ -21,7 +21,10 @@ const KEYS = Number(count)
 const VALUE = 'v'.repeat(100)
 const SAMPLE_MS = 500
 
-/** An export, a backup and etcd give keys in order. Redis gives them scattered. */
+/**
+ * Returns the nth key to import. Both orders occur in practice: keys from an export, a backup or etcd are
+ * sorted, and keys from Redis are not.
+ */
 const keyOf = order === 'ordered' ? (n: number) => `user${String(n).padStart(12, '0')}` : keyName
 
 function* lines(): Generator<string> {

@@ -1,7 +1,7 @@
 /**
- * Measures the page without a graphics card: its size, the time until it can be used, and the time from an
- * arrow key until the next stop is drawn. Run it on an idle machine: `npm run bench:page`.
- * Arguments choose some of its parts: `start`, `races`, `jumps`, `forwards`, `backwards`.
+ * Measures the teaching page in a browser without a GPU: its size, the time until it can be used, and the
+ * time from an arrow key until the next step (stop) of the guide is drawn. Run it on an idle machine: `npm
+ * run bench:page`. Arguments select measurements: `start`, `races`, `jumps`, `forwards`, `backwards`.
  */
 import { readFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
@@ -23,7 +23,8 @@ const SHOWN = `(async () => {
 })()`
 
 /**
- * Presses a key and measures the time until the next stop is fully drawn, including any wait for a busy page.
+ * Presses a key, and measures the time until the next step (stop) of the guide is fully drawn. This includes
+ * any wait for a busy page.
  */
 async function timeOf(page: Page, key: string): Promise<number> {
   await page.evaluate(`void (window.took = new Promise((resolve) => addEventListener('keydown',
@@ -74,7 +75,10 @@ async function start(browser: Browser): Promise<void> {
   }
 }
 
-/** Opens each race in a new page, and goes to its last stop without any pause. */
+/**
+ * Opens each race (a side-by-side simulation of several protocols) in a new page, and goes to its last step
+ * without any pause.
+ */
 async function races(browser: Browser): Promise<void> {
   const timesMs: number[] = []
   for (const { id, stops } of RACES) {

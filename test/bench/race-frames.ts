@@ -1,6 +1,7 @@
 /**
- * Measures the frame rate of each race at speed 1x, in Lecture view and without a GPU. Playback begins as
- * soon as the race is displayed, so the result includes the time in which the race is still being recorded.
+ * Measures the frame rate of each race on the teaching page. A race simulates several protocols side by side.
+ * It plays at speed 1x, in Lecture view and without a GPU. Playback begins as soon as the race is displayed,
+ * so the result includes the time in which the simulation is still being computed.
  */
 
 import { LOAD_FROM_MS, RACE_MS } from '../../learn/page/race/conditions.ts'
@@ -9,7 +10,10 @@ import { openAt, withBrowser } from './built-page.ts'
 
 const GOAL = 45
 
-/** Plays through all stops, and returns the length of each frame in ms. */
+/**
+ * A browser script that plays a race to its end, through all pauses. It returns the duration of each drawn
+ * frame in ms.
+ */
 const PLAY = `(async () => {
   const frame = () => new Promise(requestAnimationFrame)
   const time = document.querySelector('.race-time input')
@@ -29,7 +33,8 @@ await withBrowser(async (browser) => {
   for (const { id, title } of RACES) {
     const page = await openAt(browser, `15/${id}`)
     await page.evaluate('window.catenary.set({ lecture: true, guideOpen: false })')
-    // There is no precomputed picture for this moment, so frames are counted only once the clusters run.
+    // Move the time slider to a moment for which the page has no precomputed picture. The page then displays
+    // it only when the simulated clusters run, so no earlier frames are counted.
     await page.locator('.race-time input').fill(String(LOAD_FROM_MS + 1))
     await page.locator('.lanes[aria-busy=false] .lane').first().waitFor()
     const lengths = (await page.evaluate<number[]>(PLAY)).sort((a, b) => a - b)

@@ -25,7 +25,8 @@ describe.each([
   function expectSmallSteps(head: LoneHead, isDone: () => boolean): void {
     for (let tick = 0; tick < 100 && !isDone(); tick++) head.tick()
     expect(isDone()).toBe(true)
-    // A key is read twice, from an index and then directly. The index is also read one page ahead.
+    // One step may read up to three times its budget. Each key is read twice, from an index and then
+    // directly, and the index is also read one page ahead.
     expect(head.mostRead.items).toBeLessThan(3 * limits.backgroundItemsMax)
     expect(head.mostRead.bytes).toBeLessThan(3 * limits.backgroundBytesMax)
     expect(Math.max(...head.entries.map(({ writes }) => writes.length))).toBeLessThanOrEqual(200)

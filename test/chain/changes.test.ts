@@ -84,7 +84,7 @@ function soleMember(
         out,
       )
     },
-    /** Makes all entries durable, and ends the iteration. */
+    /** Makes all entries durable, and ends the current iteration of the replica's event loop. */
     commit() {
       step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites }, out)
       step(replica, { type: 'flush' }, out)
@@ -221,7 +221,8 @@ test('a position of a log that was set back since, by a restore or a reset, is l
   const [committed, held] = [one.changes(1), one.changes(2)]
   one.commit()
   expect([withoutLease, committed, held].map(one.shown)).toEqual([null, '2by next 2', null])
-  // The new log has grown past the client's position, but has a different entry at that seq.
+  // A client continues after seq 1, and names the epoch in which it saw that entry. If the log has an entry
+  // of another epoch at that seq, the client's position is lost.
   expect([one.changes(1, { epoch: 1 }), one.changes(1, { epoch: 2 })].map(one.shown)).toEqual([
     '2by next 2',
     'POSITION_LOST',

@@ -17,7 +17,7 @@ test('what takes the place of a vanished entry waits for the same clients', () =
   delegations.add(b, ann(2), at(0), at(1000))
   delegations.waitFor(a, asSeq(8), at(0))
   delegations.waitFor(b, asSeq(9), at(0))
-  // The log was truncated before seq 8. The next entry writes b.
+  // Entries 8 and 9 are dropped from the log. A new entry takes seq 8, and writes `b` instead of `a`.
   delegations.waitFor(b, asSeq(8), at(0))
   delegations.giveBack(a, ann(1), at(0))
   expect(delegations.freeUpTo).toBe(7)

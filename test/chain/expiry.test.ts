@@ -26,7 +26,10 @@ function seedMany(head: LoneHead, prefix: string, expiresAt: number): void {
   for (let i = 0; i < MANY; i++) head.seed(`${prefix}${i}`, expiresAt)
 }
 
-/** Returns two chains: the first has given up the slot, and the second holds a full copy of it. */
+/**
+ * Sets up a slot move just before its end, and returns the heads of both chains. The source chain has given
+ * up the slot, and the target chain holds a full copy of its keys.
+ */
 function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead] {
   const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
   seed(source)
@@ -56,7 +59,8 @@ describe('a key that stays expires behind many expired keys', () => {
     target.seed('stays', 501)
     target.tick()
     expect([target.has('stays'), target.store.keyCount]).toEqual([false, MANY])
-    // The target does not scan the copied keys again until it owns their slot.
+    // The chain that receives the slot does not own it yet. Until it does, it must not scan the copied keys
+    // for expiry again at each tick.
     target.run({ type: 'tick' })
     expect(target.store.read.items).toBeLessThan(20)
     target.configure({ moved: MOVED })

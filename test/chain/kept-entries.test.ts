@@ -1,4 +1,7 @@
-/** Tests the entries that a replica keeps for other replicas: they are the same in every form of storage. */
+/**
+ * Tests the committed entries that a replica keeps in case a successor lacks them. They must read back the
+ * same, whether they are held as objects or packed as bytes.
+ */
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

@@ -24,8 +24,9 @@ const originOf = (requestNumber: number, answeredBelow: number): Origin => {
 }
 
 /**
- * Request numbers as a client sends them: each once, nearly in order, and none below an earlier
- * `answeredBelow`.
+ * Generates the request numbers of a client's session. Each number occurs once, and they are nearly in order.
+ * None is below an earlier `answeredBelow`, with which the client confirms that it has the answers to all
+ * lower numbers.
  */
 const origins = fc
   .array(fc.record({ late: fc.nat(5), answered: fc.nat(12) }), { maxLength: 60 })

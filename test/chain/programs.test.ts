@@ -15,7 +15,10 @@ const put = (bytes: number): Mutation => ({
   expiry: { type: 'set', atWallMs: asMillis(0) },
 })
 
-/** Evaluates a call as the head does, for a program that has the given outcome. */
+/**
+ * Evaluates a call of a program (such as a Redis script) as the head does. No program really runs: the test
+ * supplies its `outcome`.
+ */
 const called = (outcome: ProgramOutcome, keepsResult = true) =>
   evaluate(CALL, {
     newest: () => null,

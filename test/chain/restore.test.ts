@@ -61,7 +61,9 @@ describe('recovery', () => {
       const rng = new Rng(seed)
       const { world, clients } = walk({ seed, steps: 250 })
       for (const { log, store } of world.servers) {
-        if (log.droppedUpTo > 0) continue // a trimmed log works only with the newer states of the store
+        // Skip a log whose start was dropped. It can be replayed only onto a recent state of the store, and
+        // this test picks any state.
+        if (log.droppedUpTo > 0) continue
         for (let i = 0; i < 12; i++) {
           const records = log.records.slice(0, rng.below(log.records.length + 1))
           const { replica, added } = restored(records, store.copyOf(rng.below(store.stateCount)))
@@ -114,7 +116,8 @@ describe('an entry that cannot be read', () => {
 
   test('is said, leaves a gap that nothing is applied over, and what follows keeps its place', () => {
     const store = new MemoryStore()
-    // Entry 3 is missing: it was in the same record as the corrupt entry 2, so its start is unknown.
+    // Entry 2 is corrupt. Entry 3 is missing too, because it followed entry 2 in the same log record, and so
+    // the reader cannot find where it begins.
     const records = [member, entryRecord(1), unreadable(2), entryRecord(4), entryRecord(5), commit]
     const { replica, added } = restored(records, store)
     expect([replica.log.commit.seq, replica.log.last, store.meta.applied.seq]).toEqual([1, 5, 1])

@@ -18,7 +18,10 @@ import { type ChainServer, ChainWorld, type Effect } from '../support/chain-worl
 /** The roles of a replica. A new role, event or message does not compile until the tables below cover it. */
 type Role = 'outsider' | 'joiner' | 'waiting' | 'head' | 'middle' | 'tail' | 'only' | 'retired'
 type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessage['type']
-/** The effects of the event and of the flush after it. `-` means none. */
+/**
+ * The effects that a replica must produce for one event and the `flush` event after it, as text. `-` means no
+ * effects.
+ */
 type Expected = string
 
 /** Four servers; n1, n2 and n3 are members, entry 1 is committed, entry 2 is dirty everywhere. */
@@ -172,7 +175,8 @@ function eventOf(
       return message(asServerId('n1'), { type, epoch, query: 7, wallMs: asMillis(1), upTo: asSeq(1) })
     case 'config-request':
       return message(above, { type, epoch: asEpoch(0) })
-    // No move is under way.
+    // The next messages belong to a move of slots between two chains. In this test, no such move is in
+    // progress.
     case 'slots-request':
       return message(above, { type, epoch, ...MOVED, chain: asChainId('c1'), move: 1 })
     case 'slots-query':

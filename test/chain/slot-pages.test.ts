@@ -61,7 +61,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     replies,
     iterate,
     configure,
-    /** Runs an iteration whose entries do not reach the disk. */
+    /** Runs one iteration of the replica's event loop, but does not report its new entries as durable. */
     withoutDisk(event: ReplicaEvent) {
       step(replica, event, out)
       step(replica, { type: 'flush' }, out)
@@ -147,7 +147,10 @@ test('a late page of a move that was taken back does not count for the next move
   expect(target.replica.store.get(key)).toBeNull()
 })
 
-/** Sets up a move in which the slot of `key` has been given up and copied. The slot of `other` stays. */
+/**
+ * Sets up a slot move just before its end. The source chain has given up the slot of `key`, and the target
+ * chain has copied it. The slot of `other` does not move.
+ */
 function copied(limits: Partial<ChainLimits> = {}) {
   const [source, target] = [headOf(MOVE.from, limits), headOf(MOVE.to)]
   const talk = () => {
@@ -169,8 +172,8 @@ test('the old chain deletes 512 keys at a time, and waits for ticks only while c
     event()
     return replica.store.keyCount
   }
-  // Each iteration ends by deleting the next batch of keys, and that batch commits in the following
-  // iteration.
+  // The keys are deleted in batches. Each iteration of the event loop ends with an entry that deletes one
+  // batch, and that entry commits in the next iteration.
   expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(2000 - 512)
   expect(leftAfter(() => iterate({ type: 'flush' }))).toBe(2000 - 1024)
   expect(leftAfter(() => increment(5, own))).toBe(2001 - 1536)

@@ -1,4 +1,7 @@
-/** Keys that a program uses without declaring them are checked like declared ones, after its run. */
+/**
+ * A program (such as a Redis script) may use keys that it has not declared. After its run, these keys must
+ * get the same checks as its declared keys.
+ */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'

@@ -45,7 +45,10 @@ function bytesOf(messages: readonly ChainMessage[]): number {
   return bytes
 }
 
-/** Creates a chain's only member. A joiner asks it for all data, and confirms nothing. */
+/**
+ * Creates the only member of a chain, for tests in which a joining server requests all its data and does not
+ * acknowledge what it receives.
+ */
 function soleMember() {
   const replica = createReplica({ chain: asChainId('c0'), self: n1, incarnation, store: new MemoryStore() })
   const sent: ChainMessage[] = []
@@ -122,7 +125,8 @@ test('entries and pages of a snapshot together stay below it, too; confirmations
   const { replica, sent, out, put, commitAll, link } = soleMember()
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()
-  link({ epoch: asEpoch(1), seq: asSeq(99) }, -1) // no common entry, so a snapshot is sent
+  // The joiner's position is not in this log, so it gets a whole snapshot.
+  link({ epoch: asEpoch(1), seq: asSeq(99) }, -1)
   for (let i = 0; i < 20; i++) put(`dirty/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)
   const keys = new Set<string>()

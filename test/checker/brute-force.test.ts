@@ -11,7 +11,10 @@ const twist = fc.option(fc.nat(20), { nil: null })
 const examine = (operations: readonly Operation[], partition: boolean) =>
   check(operations, { model: 'transactions', partition }).conclusion
 
-/** Version conditions mean something only where versions are recorded. */
+/**
+ * Removes the calls that have a condition on a key's version. Such a condition cannot be checked in a history
+ * that records no versions.
+ */
 const withoutVersions = (calls: readonly Call[]) =>
   calls.filter(({ input }) => !JSON.stringify(input).includes('"version"'))
 

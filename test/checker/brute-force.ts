@@ -4,8 +4,11 @@ import type { KvExpect, KvInput, KvOutput, KvVersioned, Operation } from '../../
 type Store = ReadonlyMap<string, { readonly value: string | null; readonly version: number }>
 
 /**
- * A slow but obvious checker: it tries every order that agrees with real time, every set of open operations,
- * and every version that an open write can have had. It shares no code with the real checker.
+ * A slow but obvious linearizability checker, to compare the real checker with. It shares no code with that
+ * one. It tries:
+ * - every order of the operations that agrees with real time;
+ * - every choice of which unanswered operations were applied;
+ * - every version that an unanswered write can have had.
  */
 export function isLinearizable(
   operations: readonly Operation<KvInput, KvOutput>[],

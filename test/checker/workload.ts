@@ -9,7 +9,7 @@ export interface Call {
   /** The delay after the end of the client's previous operation. */
   readonly wait: number
   readonly takes: number
-  /** When the call is applied, as a share of its duration. `fate` says whether the client gets an answer. */
+  /** The moment at which the store applies the call: 0 is the start of the call, and 1 is its end. */
   readonly effect: number
   readonly fate: 'answered' | 'open' | 'open-late' | 'lost'
   readonly input: KvInput

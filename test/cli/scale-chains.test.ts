@@ -1,6 +1,6 @@
 /**
- * Tests the limits of `catenary scale --chains`. No manager runs, so the orders are stored but never carried
- * out.
+ * Tests the limits of `catenary scale --chains`. The command stores an order for the chain manager. No
+ * manager runs here, so the orders are never carried out.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
@@ -15,7 +15,7 @@ let ensemble: Ensemble
 let client: CoordinatorClient
 let servers = ''
 
-/** The chain c0 has all slots, and c1 has been removed. */
+/** Sets up a coordinator that knows two chains: c0 owns all slots, and c1 is marked as removed. */
 beforeAll(async () => {
   ensemble = await Ensemble.start(1)
   const { host, port } = ensemble.addressOf(1)

@@ -17,7 +17,8 @@ test('a scan shows each key once while keys move to a chain that it has read alr
   let lastMove = 0
   let known = 0
   const readPage = async (chain: ChainId, after: Key | null, asked: number): Promise<ReadResult> => {
-    known = lastMove // a refusal brings the newer map
+    // The client learns of the latest slot move here, because a real refusal includes the newer cluster map.
+    known = lastMove
     if (asked !== lastMove) throw new StoreError('WRONG_CHAIN', 'moved')
     const rest = (held.get(chain) ?? []).filter((key) => after === null || key > after)
     const page = rest.slice(0, 4)

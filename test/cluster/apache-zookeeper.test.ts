@@ -133,9 +133,10 @@ async function shortestSessionMs(server: string): Promise<number> {
 }
 
 /**
- * Leases depend on this rule (docs/OPERATIONS.md): a session expires one timeout after the *leader* last
- * learned that it is active. A write through a follower does not count as such a report, so the last write
- * before the follower's death may not extend the session.
+ * Tests a rule of Apache ZooKeeper that our leases depend on (docs/OPERATIONS.md). A session expires one
+ * timeout after the *leader* last learned that it is active. The leader learns this from a follower's replies
+ * to its pings, and not from the writes that the follower forwards. So the last write before the follower
+ * dies may not extend the session.
  */
 test(
   'Apache ZooKeeper ends a session a timeout after its leader heard of it: not earlier, and perhaps earlier than a timeout after the last write',

@@ -206,7 +206,8 @@ test.skipIf(!MAY_MOUNT)(
       await client.put('without n2', 'x')
 
       expect(await cluster.process('n2').stop()).toBe(0)
-      // Fill the disk again: a log that had not failed has released its reserved space.
+      // Fill the disk again, because the stop may have freed space: a log that had not failed releases the
+      // space that it had reserved.
       expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
       expect(await refusalOf(cluster.process('n2'))).toMatch(/ENOSPC/)
       execFileSync('mount', ['-o', 'remount,size=200m', disk])

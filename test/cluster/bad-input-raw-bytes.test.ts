@@ -29,7 +29,10 @@ const MIB = 1024 * 1024
  * A memory limit: far above a server's normal use, and far below its use if it buffered all hostile input.
  */
 const RESIDENT_MAX = 700 * MIB
-/** Length of the hello that n1 expects, for `slow`. */
+/**
+ * Length of the handshake frame (hello). A client that has received more bytes than this has got an answer to
+ * its request.
+ */
 const HELLO_BYTES = 27
 const world = besideLoad()
 

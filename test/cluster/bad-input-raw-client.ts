@@ -19,7 +19,10 @@ let rawClientCount = 0
 export const helloOf = (from: string, listens = false): Uint8Array =>
   encodeFrame(encodeHello({ from, to: '', cluster: 'catenary', listens, auth: 'none', versions: VERSIONS }))
 
-/** A raw connection to a native port, on which the hello has been sent. */
+/**
+ * A raw connection to a server's port for our own (native) protocol. The handshake frame (hello) is already
+ * sent.
+ */
 export class RawNativeClient {
   readonly replies: ServerMessage[] = []
   readonly socket: Socket
@@ -45,7 +48,7 @@ export class RawNativeClient {
     this.socket.write(helloOf(options.from ?? `client-raw-${++rawClientCount}`, options.listens))
   }
 
-  /** Whether its hello was answered. */
+  /** Whether the server has answered this client's handshake (hello). */
   get isGreeted(): boolean {
     return this.#greeted
   }

@@ -37,7 +37,8 @@ test(
       await until('a client of Redis knows who left', () => redis.nodes('slave').length === 2)
 
       for (const command of commandsBelow('## Settings')) await operator.type(command)
-      // Every server is already a member or a spare, so balancing has nothing to improve.
+      // Run the commands that docs/OPERATIONS.md lists under "Balance". They have nothing to improve here,
+      // because every server is already a chain member or a spare.
       for (const command of commandsBelow('**Balance.**')) await operator.type(command)
 
       const tail = (await membersOf(cluster)).at(-1) ?? ''

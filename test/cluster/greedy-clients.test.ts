@@ -1,4 +1,4 @@
-/** Whatever clients send, no healthy server is dropped. */
+/** Clients that overload a healthy server must not cause its removal from the chain. */
 import { expect, onTestFinished, test } from 'vitest'
 import { memberAt, STORY_TIMEOUT_MS, withCluster } from '../support/cluster.ts'
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
@@ -20,7 +20,8 @@ test('pipelines of ZREVRANK in a set of 100,000', { timeout: STORY_TIMEOUT_MS },
     for (let from = 0; from < MEMBERS; from += 1000)
       await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
     const before = await cluster.chain()
-    // The requests differ, because equal ones would share their work.
+    // Each request asks for the rank of a different element, because the server would share the work of equal
+    // requests.
     let nextRank = 0
     for (const [connections, count] of [
       [1, 50],

@@ -1,4 +1,4 @@
-/** A native client that does nothing for a while. */
+/** Tests a client of our own library that sends no requests for a while. */
 import { execFile } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
@@ -19,7 +19,8 @@ const OPTIONS = { servers: 2, replication: 1, coordinators: 1, sessionTimeoutMs:
 async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<void> {
   const [old = ''] = await membersOf(cluster)
   const spare = cluster.process(old === 'n1' ? 'n2' : 'n1')
-  // After its restart, the old server knows nothing of the spare.
+  // Restart the chain's only server while the spare is down. The server then does not know the spare, and so
+  // cannot tell the client about it.
   await spare.stop()
   await cluster.process(old).stop()
   cluster.process(old).start()

@@ -4,7 +4,10 @@ import { memberAt, ms, until, untilDropped } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 
 export const SESSION_TIMEOUT_MS = 2000
-/** Additional time on a busy machine. The important figures are printed. */
+/**
+ * Added to the allowed stall of writes, so that the test also passes on a busy machine. The measured stalls
+ * are printed.
+ */
 const SLACK_MS = 6000
 const CLEAN_READS_STALL_MAX_MS = 4000
 

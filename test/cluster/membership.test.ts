@@ -25,7 +25,7 @@ async function putMany(client: Client): Promise<void> {
   }
 }
 
-/** Checks all of the many keys on one server. */
+/** Reads all `KEYS` test keys directly from one server, and checks their values. */
 async function checkManyAt(test: TestCluster, server: string): Promise<void> {
   const direct = await DirectServer.open(test.cluster, server)
   for (let from = 0; from < KEYS; from += PAGE) {
@@ -74,8 +74,8 @@ test(
       await load.progress()
       load.cut(`${drained} drained in ${ms(performance.now() - drainedAt)}`)
       const steps = cluster.coordinators.map(({ output }) => output).join('\n')
-      // On a very busy machine the server may lose its session first. Then the manager need not ask it to
-      // leave.
+      // Normally the chain manager asks a drained server to leave. On a very busy machine the server's
+      // session may expire first, and then the manager's log has no such request.
       if (!steps.includes(`"msg":"${drained} has lost its session`)) {
         expect(steps).toContain(`"msg":"${drained} is being drained: asked to leave c0"`)
         expect(steps).toContain(`"msg":"${drained} has stopped answering: dropped from c0"`)
@@ -100,7 +100,8 @@ test(
         const chains = ['c0', 'c1', 'c2', 'c3']
         const heads = await Promise.all(chains.map(async (chain) => (await membersOf(cluster, chain))[0]))
         const tails = await Promise.all(chains.map(async (chain) => (await membersOf(cluster, chain)).at(-1)))
-        // Chains are created as soon as three servers have registered, perhaps before the fourth has.
+        // Expect three different servers and not four, because the chains may be created before the fourth
+        // server has registered.
         expect(new Set(heads).size, 'heads are spread').toBeGreaterThanOrEqual(3)
         expect(new Set(tails).size, 'tails are spread').toBeGreaterThanOrEqual(3)
 

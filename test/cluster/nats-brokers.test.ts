@@ -14,7 +14,10 @@ import { startNatsProxy } from '../support/nats-proxy.ts'
 import { startNatsServer } from '../support/nats-server.ts'
 
 const SLOW = { timeout: STORY_TIMEOUT_MS }
-/** A generous limit for a busy machine. The important figures are printed. */
+/**
+ * The longest allowed time in which no read or no write completes. It is generous because the machine may be
+ * busy. The measured stalls are printed.
+ */
 const STALL_MAX_MS = 10_000
 
 /**

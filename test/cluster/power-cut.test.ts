@@ -6,7 +6,10 @@ import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, ms, STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 
-/** Longer than any outage here. Clients wait, and their earlier requests happen exactly once. */
+/**
+ * The clients' timeout. It is longer than any outage in these tests, so a request in flight waits for the
+ * restart, and is applied exactly once.
+ */
 const PATIENCE_MS = 60_000
 
 /** Simulates a power cut of all the given processes at the same moment. */
@@ -58,8 +61,8 @@ test(
   'all data servers die, one soon after another: the first to die brings the chain back, if it is the first to return',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    // With this long timeout, the first server's session expires well before the other sessions, and all of
-    // them expire well after the last server has died.
+    // The session timeout is long, so that all servers are dead before any session expires. The session of
+    // the first server still expires well before the others.
     withCluster({ coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster, connect }) => {
       await cluster.untilWhole()
       const [first, ...others] = cluster.servers

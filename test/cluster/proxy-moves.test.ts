@@ -17,7 +17,10 @@ async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> 
   if (status !== 0) throw new Error(stderr)
 }
 
-/** Collects the last word of each message, until the connection is closed. */
+/**
+ * Opens a Redis connection and sends `requests`. Then it collects the strings of every message that arrives,
+ * until the connection closes.
+ */
 async function listen(port: number, ...requests: string[][]) {
   const wire = await RedisWire.open(port)
   for (const request of requests) await wire.ask(...request)

@@ -8,7 +8,10 @@ import { type Coordinators, runWithKills, withCoordinators } from '../support/co
 
 const PYTHON = '/usr/bin/python3'
 const SHELL = '/usr/share/zookeeper/bin/zkCli.sh'
-/** A session of this client moves within its timeout of six seconds. */
+/**
+ * How long to wait for a watch event after a coordinator was killed. The client needs far less: it reconnects
+ * within its session timeout of six seconds.
+ */
 const PATIENCE = { timeout: 60_000 }
 const ADVICE = 'run scripts/install-test-servers.sh'
 

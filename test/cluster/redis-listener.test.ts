@@ -102,7 +102,8 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
           last.set(key, i)
         })
         const atLeast = last.get(key) ?? 0
-        // An unanswered write may be visible. An answered write must be visible.
+        // The read must return at least the last acknowledged value. It may return a higher one, from a write
+        // that got no answer.
         await attempt(async () => {
           const seen = Number(await ioredis.get(key))
           if (seen < atLeast) stale.push(`${key}: ${seen} after ${atLeast}`)
@@ -143,7 +144,8 @@ test(
       // Both chains may be running on other servers before n1 has started.
       const wire = await vi.waitFor(() => RedisWire.open(proxied.cluster.redisPort('n1')), PATIENCE)
       await vi.waitFor(async () => expect(await wire.ask('SET', 'up', '1')).toBe('+OK\r\n'), PATIENCE)
-      // The chain of `up` may serve before the other one does.
+      // The key `up` shows only that one of the two chains serves. So retry each write, in case its key
+      // belongs to the other chain.
       const set = async (i: number) => expect(await wire.ask('SET', `key:${i}`, `${i}`)).toBe('+OK\r\n')
       for (let i = 0; i < 20; i++) await vi.waitFor(() => set(i), PATIENCE)
       wire.send(

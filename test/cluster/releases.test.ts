@@ -110,7 +110,8 @@ describe('or it is refused and left untouched', () => {
         data,
       ])
       expect(recovery.stderr).toMatch(WAY_OUT)
-      // The old version needs the server's directory for the backup, so the server must not convert it.
+      // The server must leave its directory unchanged, because the operator still needs the old release to
+      // take a backup from it.
       await until(
         'the server has ended or waits',
         () => !server.isRunning || server.output.includes('waiting for'),
@@ -147,7 +148,8 @@ test('restore --tree brings back none of the orders that the old cluster had', (
     const tree = coordinator()
     const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
     const file = join(cluster.options.directory, 'orders.backup')
-    // These znodes hold no order that the manager could carry out and remove.
+    // Znodes in the places of orders for the chain manager. They are not orders that it could carry out and
+    // delete, so they are still there for the backup.
     const orders = [`${PATHS.slotOrders}/move-1`, `${PATHS.drain}/n2`, `${PATHS.orders}/later`]
     for (const path of [...orders, '/application']) await tree.ensurePath(path)
     expect((await catenary(['backup', 'take', file], { env })).status).toBe(0)

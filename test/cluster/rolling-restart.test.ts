@@ -65,11 +65,11 @@ test(
       const session = test.coordinator()
       for (const { name } of cluster.servers) {
         const process = cluster.process(name)
-        await session.ensurePath(`/catenary/drain/${name}`) // catenary chain drain
+        await session.ensurePath(`/catenary/drain/${name}`) // as `catenary chain drain` does
         await until(`${name} is drained`, async () => !(await membersOf(cluster)).includes(name))
         expect(await process.stop(8000), `exit status of ${name}`).toBe(0)
         process.start()
-        await session.delete(`/catenary/drain/${name}`) // catenary chain add
+        await session.delete(`/catenary/drain/${name}`) // as `catenary chain add` does
         await untilReady(cluster, name)
         await cluster.untilWhole()
         cut(`${name} drained and restarted`)
@@ -101,7 +101,8 @@ test(
           (line) =>
             JSON.parse(line) as { left: string[]; why: string; writesStoodStillMs: number; msg: string },
         )
-      // Three servers leave a chain, or two if one was a spare when it was restarted.
+      // The logs must report that the restarted servers left the chain. There are three such reports, or two
+      // if one server was a spare at its restart.
       const leaving = told.filter(({ left }) => left.length > 0)
       expect(leaving.length).toBeGreaterThanOrEqual(2)
       for (const { why, msg } of leaving) expect(why, msg).toMatch(/dropped from c0/)

@@ -37,7 +37,7 @@ function redis(credentials: object = {}): Redis {
   const { cluster } = testing
   const options = { ...credentials, retryStrategy: () => null, lazyConnect: true }
   const client = new Redis(cluster.redisPort('n1'), '127.0.0.1', options)
-  client.on('error', () => {}) // the calls fail with the same error
+  client.on('error', () => {}) // Ignore error events, because the commands are rejected with the same error.
   return client
 }
 

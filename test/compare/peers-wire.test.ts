@@ -202,12 +202,12 @@ describe('zookeeper', () => {
     it.submit({ type: 'insert', key: 'b', value: bytes('v') })
     it.feed(reply(0)) // this answers the sync
     expect(it.answers).toEqual([])
-    it.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // data of one byte, and what follows
+    it.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // the reply to the read, with the one-byte value "a"
     expect(it.answers).toEqual(['0: done'])
     it.written()
     it.feed(reply(2, -110))
     expect(it.answers).toEqual(['0: done'])
-    expect(it.written().readInt32BE(8)).toBe(5) // setData
+    expect(it.written().readInt32BE(8)).toBe(5) // the op code of setData
     it.feed(reply(-2))
     it.feed(reply(2))
     expect(it.answers).toEqual(['0: done', '1: done'])

@@ -15,7 +15,7 @@ import {
   withFolder,
 } from './peer-kit.ts'
 
-/** The durabilities of the installed version, the strictest first. */
+/** Returns the strictest durability setting that this system supports with three replicas. */
 function durabilityOf(system: System) {
   const durability = (['durable', 'relaxed'] as const).find((durability) =>
     system.supports({ durability, replicas: 3 }),

@@ -74,7 +74,8 @@ describe('a run', () => {
     expect(options.store.results.points.map(({ variant, level }) => [variant, level])).toEqual([
       ['one', 'linearizable'],
       ['two', 'stale'],
-      ['one', 'linearizable'], // writes do not depend on the read variant
+      // Writes are not measured again for each kind of read, because they do not depend on it.
+      ['one', 'linearizable'],
       ['one', 'linearizable'],
       ['one', 'linearizable'],
     ])

@@ -284,8 +284,8 @@ describe.each([
     ]
     const expected = new StoreModel()
     for (const applied of entries) expected.apply(applied)
-    // Each item is read from the source at a different time, in key order. So the snapshot is fuzzy: the
-    // chain never had this state.
+    // Build a fuzzy snapshot: its items are read from the sending store in key order, each at a different
+    // time. So the chain never had exactly the state that the snapshot shows.
     for (let skew = 0; skew <= 6; skew++) {
       const subject = begin()
       subject.store.setMeta({ receivingSnapshot: true, applied: { epoch: asEpoch(1), seq: asSeq(1) } })
@@ -343,7 +343,7 @@ describe.each([
     await everywhere(subject, cleared)
     subject.store.apply(entry(1, put('a', 'again')))
     await subject.disturb('begin-batch')
-    subject.store.clear() // while a batch is being written
+    subject.store.clear() // Clear the store while it is writing a batch to disk.
     await everywhere(subject, cleared)
     subject.store.apply(entry(1, put('z', 'again')))
     await everywhere(subject, (store) => expect(names(all(store))).toEqual(['z']))
@@ -366,7 +366,8 @@ describe.each([
         ],
       })
     })
-    const [before] = subject.store.sessionsAfter(asSessionId(0), 1) // a copy, as in a snapshot page
+    // Read the session as a snapshot would. The result must be a copy that the next entry does not change.
+    const [before] = subject.store.sessionsAfter(asSessionId(0), 1)
     subject.store.apply({ ...entry(4), origin: origin(1, 3, 3) })
     expect(before?.origins.length).toBe(2)
     // The store has already applied this request.
@@ -452,7 +453,9 @@ function step() {
       arbitrary: fc.record({
         type: fc.constant('apply' as const),
         writes: fc.array(write(), { maxLength: 4 }),
-        back: fc.constantFrom(0, 0, 0, 1, 3), // entries are applied again over a fuzzy snapshot
+        // How many seqs to go back. This happens when entries are replayed over a snapshot that already has
+        // some of their effects.
+        back: fc.constantFrom(0, 0, 0, 1, 3),
         request: fc.option(fc.tuple(sessionNumber, fc.integer({ min: 1, max: 3 }))),
         sessions: fc.constantFrom(
           null,

@@ -61,7 +61,7 @@ export class Ensemble {
     this.#options = options
   }
 
-  /** Prepares members 1 to `count`; `up` starts them. */
+  /** Prepares the coordinators with the numbers 1 to `count`, but does not start them. `up` does that. */
   static async prepare(count: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
     const ports = await freePorts(2 * count)
     const members = Array.from({ length: count }, (_, n) => ({
@@ -111,7 +111,7 @@ export class Ensemble {
     }
   }
 
-  /** Stops a member abruptly, without notifying the other members. */
+  /** Stops one coordinator abruptly, without notifying the others. */
   async down(number: number): Promise<void> {
     const running = this.#running.get(number)
     this.#running.delete(number)
@@ -160,7 +160,7 @@ export class Ensemble {
     }
   }
 
-  /** Connects as soon as the member serves. */
+  /** Connects a client to the coordinator with this number, as soon as that coordinator serves clients. */
   connect(number: number, options: Parameters<Ensemble['tryConnect']>[1] = {}): Promise<RawClient> {
     return eventually(`member ${number} serves`, () => this.tryConnect(number, options))
   }

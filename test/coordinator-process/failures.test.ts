@@ -19,7 +19,7 @@ async function start(options: Partial<CoordinatorOptions> = {}): Promise<Ensembl
   return ensemble
 }
 
-/** Resumes the client's session at another member, as soon as that member serves. */
+/** Resumes the client's session at another coordinator, as soon as that coordinator serves clients. */
 async function resume(client: RawClient, number: number): Promise<RawClient> {
   await client.closed
   const { session, lastZxid } = client
@@ -92,7 +92,7 @@ test('a connection without unanswered writes outlives a change of leader', async
   const number = await ensemble.follower()
   const client = await ensemble.connect(number)
   await client.create('/before')
-  await ensemble.at(leader).stop() // hands over the leadership
+  await ensemble.at(leader).stop() // A graceful stop hands the leadership to another coordinator.
   await eventually('another leader', () => ensemble.at(number).status().leader !== `coordinator-${leader}`)
   expect((await client.create('/after')).err).toBe(0)
 })

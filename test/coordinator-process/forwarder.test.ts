@@ -79,7 +79,8 @@ test('what opens a session is repeated where it may have got lost, and counts on
   subject.onApplied(opening)
   subject.forward(command(7, 1))
   take()
-  subject.onApplied(opening) // a duplicate of the opening; the write is still in flight
+  // A duplicate of the command that opened the session is applied. The write must still count as in flight.
+  subject.onApplied(opening)
   expect(subject.outstanding).toBe(1)
   subject.onLinkLost(asMemberId('coordinator-3'))
   expect(take()).toEqual(['close 7'])

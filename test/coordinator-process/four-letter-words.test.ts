@@ -59,7 +59,7 @@ describe('as clients parse them', () => {
     expect(parsed?.slice(1, 6)).toEqual(['0', '6', '6', session(), 'ADDW'])
     expect(parsed?.[7]).toBe('5000')
     expect(Math.abs(Date.now() - Number(parsed?.[6]))).toBeLessThan(60_000)
-    // The connection that asked.
+    // The list also has the connection that sent `cons` itself.
     expect(told).toMatch(new RegExp(`^ ${ADDRESS}\\[[01]\\]\\(queued=0,recved=1,sent=0\\)$`, 'm'))
     expect(told.endsWith(')\n\n')).toBe(true)
   })
@@ -94,7 +94,7 @@ test('mntr: names, tabs and numbers', async () => {
   expect(values.get('zk_ephemerals_count')).toBe('1')
   expect(values.get('zk_global_sessions')).toBe('1')
   expect(values.get('zk_cnt_create_latency')).toBe('2')
-  // collectd reads these two.
+  // The monitoring tool collectd reads these two metrics.
   const [open, max] = ['open', 'max'].map((which) => Number(values.get(`zk_${which}_file_descriptor_count`)))
   expect(open).toBeGreaterThan(3)
   expect(max).toBeGreaterThanOrEqual(open ?? 0)

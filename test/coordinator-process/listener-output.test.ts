@@ -75,6 +75,7 @@ test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', (
   }
   for (let xid = 1; xid <= 100; xid += 1) listener.reply(7, xid, 1, 0, { type: 'getData', data, stat })
   expect(destroyed).toBe(true)
-  // The answer to the ConnectRequest, and replies up to just over 32 MiB.
+  // 33 packets were sent before the connection was closed: the answer to the ConnectRequest, and 32 replies
+  // that together just exceed 32 MiB.
   expect(listener.traffic.sent).toBe(33)
 })

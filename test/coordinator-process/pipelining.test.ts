@@ -33,7 +33,8 @@ test('thousands of writes without waiting take effect in the order of the calls,
   await ensemble.down(home)
   for (let n = COUNT; n < 2 * COUNT; n += 1) write(n)
   await Promise.all(calls)
-  // Requests that were made while no member was reachable may all have failed.
+  // Write again until a write succeeds. The writes above may all have failed, because the client was not
+  // connected to any coordinator.
   let next = 2 * COUNT
   await eventually('the session goes on elsewhere', async () => {
     write(next)

@@ -12,7 +12,7 @@ afterEach(async () => {
   for (const each of open.splice(0).reverse()) await each.close()
 })
 
-/** Starts members 1 to 3, and prepares further members without starting them. */
+/** Starts coordinators 1 to 3, and prepares further coordinators without starting them. */
 async function three(prepared: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
   const ensemble = await Ensemble.prepare(prepared, options)
   open.push({ close: () => ensemble.stop() })
@@ -43,7 +43,10 @@ function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observ
   })
 }
 
-/** A member that was removed, or that is installing a snapshot, makes its clients move to another member. */
+/**
+ * Reads the ensemble's configuration. A client may have to reconnect first, because a coordinator that was
+ * removed, or that is installing a snapshot, disconnects its clients.
+ */
 const configAt = (client: CoordinatorClient) =>
   eventually('a member says who belongs to the ensemble', () =>
     toldConfig(client).catch((error: { code: string }) => {
@@ -113,7 +116,8 @@ describe('reconfig', () => {
     expect(await configAt(unauthenticated)).toHaveLength(2)
   })
 
-  // Apache's parser refuses such rows, and so does Curator, which uses that parser.
+  // Apache ZooKeeper's parser refuses a configuration row that has only one port. So does the client library
+  // Curator, which uses that parser.
   test('rows with one port for peers and elections, as former versions wrote them, are corrected', async () => {
     const ensemble = await three(3)
     const client = clientOf(ensemble)

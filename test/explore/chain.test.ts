@@ -6,7 +6,10 @@ import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 
 const NOTHING: Partial<ChainScope> = { writes: 0, reads: 0, crashes: 0, joins: 0 }
 
-/** These scopes are explored in every order of events. An event that a scope does not name never happens. */
+/**
+ * The model checker tries every order of events in these scopes. A scope says how many writes, reads, crashes
+ * and so on may happen. A kind of event that it does not name never happens.
+ */
 test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   ['two writes and a read (CRAQ §2.3)', { writes: 2, reads: 1 }, 5_000],
   ['a write and a crash', { writes: 1, crashes: 1 }, 5_000],
@@ -31,8 +34,9 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
 })
 
 /**
- * In these scopes, requests and faults happen at every possible moment. Other events run in one fixed order,
- * except that some may be delayed.
+ * In these scopes (bounds on the numbers of events), the model checker does not try every order. Requests and
+ * faults happen at every possible moment. Other events run in one fixed order, except that some may be
+ * delayed.
  */
 test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   [

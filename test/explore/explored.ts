@@ -1,7 +1,7 @@
 import type { LocalMachine, Wrap } from '../../sim/explore/local-states.ts'
 import { brokenBy, type Model, Search, type SearchLimits } from '../../sim/explore/search.ts'
 
-/** Explores a model as far as the limits allow. */
+/** Runs the model checker on a model, until it has finished or reached one of the limits. */
 export function explored(model: Model, limits: Partial<SearchLimits> = {}): Search {
   const search = new Search(model, limits)
   while (!search.done) search.advance(10_000)
@@ -17,8 +17,9 @@ export const traceOf = ({ violation }: Search): string =>
     : [...violation.steps.map((lines) => lines.join('\n')), violation.message].join('\n')
 
 /**
- * Turns off the merging of equal states, by identifying each process by its whole history. A comparison with
- * this shows whether the exploration merges states wrongly.
+ * Stops the model checker from merging equal states: a process's state is identified by all events that it
+ * has received. Comparing runs with and without this wrapper shows whether states are merged that really
+ * differ.
  */
 export const unmerged: Wrap = <Node extends object, Event, Effects, Summary>(
   machine: LocalMachine<Node, Event, Effects, Summary>,

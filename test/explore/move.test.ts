@@ -10,8 +10,8 @@ test.each<[string, Partial<MoveScope>]>([
   ['a write is tried twice', ALONE],
   ['a read at the old chain races with a write at the new one', { ...ALONE, reads: 1, retries: 0 }],
   ['a member of either chain crashes', { writes: 0 }],
-  // This case found a bug: a restarted head accepted a page that answered a request of its previous
-  // incarnation.
+  // This case once found a bug. A head restarted, and then accepted a page of moved keys that answered a
+  // request from before its restart.
   ['a chain has a power cut, and a request is repeated', { ...ALONE, writes: 0, powerCuts: 1, hasty: 1 }],
 ])('OneOwner, ExactlyOnce: a slot moves, and %s', (_, scope) => {
   const search = explored(new MoveModel(scope), { statesMax: 200_000 })

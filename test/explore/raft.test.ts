@@ -5,7 +5,10 @@ import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 
 const NOTHING: Partial<RaftScope> = { entries: 0, crashes: 0, campaigns: 1 }
 
-/** These scopes are explored in every order of events. An event that a scope does not name never happens. */
+/**
+ * The model checker tries every order of events in these scopes. A scope says how many events of each kind
+ * may happen. A kind that it does not name never happens.
+ */
 test.each<[what: string, scope: Partial<RaftScope>, states: number]>([
   ['two entries (Raft §5.3)', { entries: 2 }, 20_000],
   ['an entry and a crash', { entries: 1, crashes: 1 }, 20_000],

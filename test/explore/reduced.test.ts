@@ -18,7 +18,8 @@ const inFull = (model: Model): Model => ({
 })
 
 /**
- * For each broken chain, a scope that is small enough to explore completely and still shows the violation.
+ * Each row names a chain protocol with a deliberate bug, and gives bounds for the model checker. The bounds
+ * are small enough to visit every state, and still large enough to show the bug.
  */
 const SMALLER: readonly [name: keyof typeof BROKEN_CHAINS, scope: Partial<ChainScope>][] = [
   ['no-lease-check', { members: 2, holds: 1 }],

@@ -6,7 +6,7 @@ import { Visited } from '../../sim/explore/visited.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { explored } from './explored.ts'
 
-/** Jugs of 3 and of 5 litres. */
+/** A toy model for the search: the puzzle of measuring `wanted` litres with two jugs of 3 and 5 litres. */
 const jugs = (wanted: number) => ({
   width: 2,
   initial: () => Int32Array.of(0, 0),

@@ -5,7 +5,7 @@ import { ChainModel } from '../../sim/explore/chain/model.ts'
 import { RaftModel } from '../../sim/explore/raft/model.ts'
 import { explored, traceOf } from './explored.ts'
 
-/** The broken chains, each with the violation that the exploration must find. */
+/** Chain protocols with a deliberate bug, each with the violation that the model checker must find. */
 
 const CHAIN: readonly [name: keyof typeof BROKEN_CHAINS, message: RegExp][] = [
   ['no-lease-check', /not linearizable/],

@@ -24,8 +24,8 @@ export class ClosedReasons {
   addLine(server: string, text: string): void {
     if (!text.includes('"reason"')) return
     const { remote, reason } = JSON.parse(text) as { remote?: string; reason?: string }
-    // Skip links between servers, which have a name and no address. A hostile client that uses the name
-    // replaces such a link.
+    // Record only connections with a `host:port` address. A link between servers is logged by name instead,
+    // and it closes whenever a hostile client connects under that name.
     if (remote?.includes(':') && reason !== undefined) this.add(server, remote, reason)
   }
 

@@ -60,7 +60,10 @@ const WORDS = 'ruok isro srvr stat cons conf envi mntr dump wchs wchc wchp dirs 
 
 const FRAMES_MAX = 200
 const SESSIONS_MAX = 20
-/** Length of the answer to a greeting, without and with the flag of a read-only session. */
+/**
+ * The two possible lengths of ZooKeeper's answer to the first packet of a connection: without and with the
+ * read-only flag.
+ */
 const SESSION_BYTES = [36, 37]
 
 /** Generates the first packet of a connection and some frames after it. */
@@ -75,7 +78,7 @@ export function zookeeperFrames(rng: Rng, known: readonly KnownSession[]): Reque
 /** Remembers the session that a coordinator has opened, for clients that resume it. */
 export function rememberSession(known: KnownSession[], answer: Uint8Array): void {
   const length = answer[3] ?? 0
-  // An answer to a four-letter command.
+  // Ignore an answer that opens no session, such as the text that answers a four-letter command.
   if (answer.length < 4 + length || !SESSION_BYTES.includes(length)) return
   const { sessionId, password, timeoutMs } = decodeConnectResponse(answer.subarray(4, 4 + length))
   if (timeoutMs <= 0 || password === null) return

@@ -16,7 +16,10 @@ const LOOK_MS = 100
 /** How long to wait for an expected log line. */
 const LINE_MS = 3000
 const SETTLE_MS = 20_000
-/** The servers themselves may hold this many connections or watches more than at the beginning. */
+/**
+ * Tolerance of the check for leaks. After the attack, a server may hold this many more connections or watches
+ * than before, because servers open some themselves.
+ */
 const SERVERS_OWN = 4
 const MEMORY_BYTES_MAX = 1024 * 1024 * 1024
 
@@ -24,7 +27,10 @@ export type Listeners = 'native' | 'http' | 'redis' | 'zookeeper'
 
 interface FuzzOptions {
   readonly seed: number
-  /** `native`: the native port and the peer port. */
+  /**
+   * The ports to attack. `native` means both the data servers' port for our own protocol, and the port
+   * between coordinators.
+   */
   readonly listeners: Listeners
   /** Number of mutated inputs to send. */
   readonly mutated: number
@@ -87,7 +93,7 @@ class Run {
   #expected: Expected[] = []
   /** Sessions of coordinators that hostile clients have opened, to be resumed. */
   readonly #sessions: KnownSession[] = []
-  /** A finished visit that a later visit may replay. */
+  /** A finished hostile connection (visit), whose bytes a later connection may replay. */
   #before: Visit | null = null
   #failure: unknown = null
 
@@ -174,7 +180,8 @@ class Run {
     if (listeners !== 'native') return maker.requests(listeners)
     const before = this.#before
     const made = maker.visit(before)
-    // A visit is replayed at most once, because two connections with the same name would replace each other.
+    // A connection's bytes are replayed at most once. Two replays would use the same client name, and the
+    // server would close one in favour of the other.
     if (made.replayed > 0) this.#before = null
     return made
   }
@@ -214,8 +221,9 @@ class Run {
   }
 
   /**
-   * Checks that each logged reason is the one expected for its connection. If the target logs every closed
-   * connection, no line may be missing. Visits at other listeners have no expected reason.
+   * Checks that the servers logged the expected reason for each connection that they closed. A missing log
+   * line is an error only if the target logs every closed connection. Reasons are expected only at the native
+   * port and the peer port.
    */
   #lookAtReasons(): void {
     const { reasons, saysAll } = this.#target

@@ -24,7 +24,10 @@ import type { Rng } from '../../sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 
 const NUMBERS = [0, 1, 2, 3, 7, 127, 128, 2 ** 31 - 1, 2 ** 32, 2 ** 40, Number.MAX_SAFE_INTEGER]
-/** Numbers that a mutation may write over four bytes: common values, and the last bytes of long numbers. */
+/**
+ * Values that a mutation may write over four bytes of a payload: common integers, and byte patterns that end
+ * a long variable-length number.
+ */
 const INTS = [0, 1, -1, 0x7f7f7f7f, -0x7f7f7f80, 0x80808080, 0x01ffffff, 0x00010203, 0xff]
 const CHAINS = ['c0', 'c0', 'c0', 'c0', 'c0', 'c1', 'listeners', '', '../..', '__proto__', 'x'.repeat(300)]
 /** There are few keys, so that requests often conflict. The well-behaved client uses other keys. */

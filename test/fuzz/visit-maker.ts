@@ -27,7 +27,10 @@ export type Ending =
   | { readonly type: 'answered'; readonly call: number }
   /** The client disconnects in the middle of a message. */
   | { readonly type: 'leaves' }
-  /** Another connection of this name replaces it, or the last request is answered. */
+  /**
+   * The server closes the connection because a newer one uses the same client name. It may also answer the
+   * last request first.
+   */
   | { readonly type: 'replaced'; readonly call: number }
   /**
    * The client stops sending, and the server closes the connection. `hears` gets the first bytes of the
@@ -77,8 +80,8 @@ const REQUESTS = {
 /** Share of the clients that never read their answers. */
 const DEAF_SHARE = 0.04
 /**
- * The first call number for fences. A fence is the last request of a visit. No other request has such a high
- * number.
+ * The lowest call number of a fence. A fence is the last request on a hostile connection: its answer shows
+ * that the server has read everything before it. No other request has such a high number.
  */
 const FENCES = 2 ** 45
 const INPUTS_MAX = 30
@@ -110,7 +113,10 @@ export class VisitMaker {
   readonly #around: Surroundings
   readonly #payloads: PayloadMaker
 
-  /** Each visit has its own rng, so that it can be reproduced from the seed and its number. */
+  /**
+   * Each hostile connection (visit) has its own random generator, so that it can be reproduced from the seed
+   * and its number.
+   */
   constructor(seed: Rng, number: number, around: Surroundings) {
     this.#rng = seed.fork(`visit ${number}`)
     this.#number = number
@@ -118,7 +124,10 @@ export class VisitMaker {
     this.#payloads = new PayloadMaker(this.#rng)
   }
 
-  /** Generates a visit at the native or the peer port. `before` is an earlier visit that may be replayed. */
+  /**
+   * Generates one hostile connection to a data server's native port or a coordinator's peer port. `before` is
+   * an earlier connection, whose bytes may be replayed.
+   */
   visit(before: Visit | null): Visit {
     const rng = this.#rng
     const how = rng.fraction()
@@ -133,7 +142,8 @@ export class VisitMaker {
   }
 
   /**
-   * Generates a visit at a listener that answers requests, and closes the connection when the requests end.
+   * Generates one hostile connection to the http, Redis or ZooKeeper port. These listeners answer requests,
+   * and close the connection when the client stops sending.
    */
   requests(listener: keyof typeof REQUESTS): Visit {
     const { server, sessions } = this.#around
@@ -169,7 +179,8 @@ export class VisitMaker {
   /** Sends valid and invalid payloads, up to the first one that must close the connection. */
   #batches(): Visit {
     const rng = this.#rng
-    // Claim to have no listener. A peer that listens would get its answers on a separate connection.
+    // In the handshake, claim to accept no connections. Otherwise the server would send its answers on a
+    // separate connection.
     const frames = [this.#hello({ listens: false })]
     const counts = { right: 0, mutated: 0, replayed: 0 }
     let reason: RegExp | null = null

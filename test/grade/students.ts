@@ -36,7 +36,9 @@ export function handIn(name: string, text: string): string {
   return join(directory, name)
 }
 
-/** Returns the skeleton of a language, with its first half replaced by a solution. */
+/**
+ * Returns a student's program: the starter file of that language, with its first half replaced by a solution.
+ */
 export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
   const skeleton = readFileSync(`docs/labs/skeletons/replica${extname(solution)}`, 'utf8')
   return (

@@ -1,5 +1,6 @@
 /**
- * The mutation tests run rarely. These fast tests fail when the code that a mutant changes no longer exists.
+ * A mutant is a deliberate bug that is patched into marked code. The mutation tests run rarely, so these fast
+ * tests check that the code for each mutant still exists.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

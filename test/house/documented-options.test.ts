@@ -50,7 +50,8 @@ test.each(['docs/OPERATIONS.md', 'docs/COORDINATOR.md'])('%s names real options 
   expect(rows.length).toBeGreaterThan(5)
   for (const { flags = '', command = 'coordinator', default: cell = '' } of rows) {
     const names = flags.replace(/`-*/g, '').split(', ')
-    // A cell has a single default, or one for each flag, or one for each command.
+    // A table cell lists one default for the whole row, or one for each flag of the row, or one for each
+    // command.
     const defaults = plain(cell.replace(/`|;.*/g, '')).split(', ')
     for (const [i, commandName] of command.split(', ').entries()) {
       const options = optionsOf(commandName)

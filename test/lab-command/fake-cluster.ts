@@ -61,7 +61,10 @@ export const coordinatorStatus = (member: string, role = 'leader', term = 2) =>
     manager: { ...MANAGER, name: member },
   })
 
-/** Builds the latencies of `fast` requests of at most 1 ms, and `slow` requests of at most 10 ms. */
+/**
+ * Builds the latency histogram that a server reports. `fast` is the number of requests that took 1 ms, and
+ * `slow` the number that took 10 ms.
+ */
 export const requestTimes = (operation: string, fast: number, slow: number) => ({
   listener: 'native',
   operation,

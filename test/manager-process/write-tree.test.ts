@@ -19,7 +19,10 @@ afterEach(async () => {
   await zk.stop()
 })
 
-/** The options in the tree, after a recovery from servers that remember `kept`. */
+/**
+ * Runs a recovery, and returns the cluster's options after it. Before it, the coordinators hold the options
+ * `there`, and the data servers remember `kept`.
+ */
 async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<unknown> {
   await client.create('/catenary/cluster', JSON.stringify(there))
   await writeTree(client, await readOldTree(client), { options: kept, configurations: [] })

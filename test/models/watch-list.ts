@@ -53,7 +53,10 @@ export class WatchList {
     this.#watches = this.#watches.filter((watch) => watch.connection !== connection)
   }
 
-  /** Counts the pairs of path and table that a connection watches. */
+  /**
+   * Counts the watches of a connection. Each path counts once for watches on its data, and once for watches
+   * on its children.
+   */
   countOf(connection: number): number {
     const own = this.#find((watch) => watch.connection === connection)
     return new Set(own.map(({ table, path }) => `${table} ${path}`)).size

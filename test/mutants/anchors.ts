@@ -1,4 +1,7 @@
-/** Finds the code that keeps a rule. Such code has a line `// Rule: name` above it. */
+/**
+ * Finds the code that enforces a safety rule, so that a mutation test can remove it. Such code has a line `//
+ * Rule: name` above it.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ESTree, parseSync } from 'rolldown/utils'
@@ -9,7 +12,7 @@ const FOLDERS = 'chain client coordinator protocol redis replication runtime ser
 const MARK = /\/\/ Rule: (.*)/g
 const namesIn = (mark: RegExpMatchArray) => mark[1]?.split(', ') ?? []
 
-/** Returns all marks in the sources of a checkout. */
+/** Returns the name and file of every `// Rule: name` comment in a checkout. */
 export function marksIn(project: string): { readonly name: string; readonly file: string }[] {
   return FOLDERS.flatMap((folder) =>
     readdirSync(join(project, folder), { recursive: true, encoding: 'utf8' }).map((path) =>
@@ -24,7 +27,9 @@ export function marksIn(project: string): { readonly name: string; readonly file
     )
 }
 
-/** Returns the largest piece of syntax that begins right after the mark of a rule. */
+/**
+ * Returns the code that a `// Rule: name` comment marks: the largest syntax node that begins right after it.
+ */
 export function anchorOf(name: string, file: string, source: string): ESTree.Node {
   const mark = [...source.matchAll(MARK)].find((each) => namesIn(each).includes(name))
   if (mark === undefined) throw new Error(`${file} has no line "// Rule: ${name}"`)

@@ -2,12 +2,12 @@ import { execFile } from 'node:child_process'
 import type { BySimulation } from '../../sim/broken/rule.ts'
 import type { Mutant } from './mutants.ts'
 
-/** How a mutant was noticed. */
+/** The failure that exposed a mutant (a build with one deliberate bug). */
 export interface Kill {
-  /** The seed, or the size of the exploration. */
+  /** What found the failure: the simulator's seed, or the number of states that the model checker visited. */
   readonly by: string
   readonly what: string
-  /** The command that repeats it, while the build is there. */
+  /** The shell command that reproduces the failure. It works until the mutant's build is deleted. */
   readonly again: string
 }
 
@@ -20,17 +20,25 @@ interface ExploreReport {
   readonly violation: { readonly message: string } | null
 }
 
-/** The most seeds that are tried. The rarest mutants fail in about one seed of some hundreds. */
+/**
+ * The maximum number of seeds to simulate. The bugs that are hardest to find show in about one of several
+ * hundred seeds.
+ */
 const SEEDS_MAX = 2_000
 
-/** Errors of JavaScript that show that a mutant no longer fits the code that it changes. */
+/**
+ * JavaScript errors that come from an outdated mutant (deliberate bug), which no longer matches the code that
+ * it patches.
+ */
 const MISFIT = /is not (defined|a function|iterable)|Cannot (read|set|destructure) propert/
 
 /**
- * Looks for a failure of a command line that was built without a rule.
+ * Runs the simulator or the model checker of a mutant build, in which one safety rule is removed, and looks
+ * for a failure. `cli` is the path of that build's program.
  *
- * @returns null where there is none.
- * @throws where the command itself breaks, or the mutant does not fit the code: that is no kill.
+ * @returns the failure, or null if none was found.
+ * @throws if the program itself breaks, or the mutant no longer matches the code. Neither shows that the
+ * missing rule was detected.
  */
 export async function hunt(cli: string, { name, noticed }: Mutant, seeds = SEEDS_MAX): Promise<Kill | null> {
   const kill = await ('exploring' in noticed
@@ -48,7 +56,7 @@ async function explore(cli: string, words: readonly string[]): Promise<Kill | nu
 }
 
 async function simulate(cli: string, noticed: BySimulation, seeds: number): Promise<Kill | null> {
-  // The number of clients is named, so that every seed has data servers.
+  // Give the number of clients explicitly. Otherwise some seeds would simulate no data servers.
   const clients = noticed.redis ? ['--redis'] : ['--clients', '8']
   const chosen = [...clients, ...(noticed.faults === undefined ? [] : ['--faults', noticed.faults])]
   const range = ['--from', `${noticed.seed}`, '--seeds', `${seeds}`]

@@ -3,12 +3,15 @@ import { hunt } from './hunt.ts'
 import { MUTANTS } from './mutants.ts'
 import { Workshop } from './workshop.ts'
 
-/** A mutant whose seed has shifted may need some hundreds of seeds. */
+/**
+ * The timeout for one mutant. After a code change, the seed that used to expose it may no longer do so, and
+ * finding another can take hundreds of simulations.
+ */
 const PATIENCE_MS = 30 * 60_000
 
 /**
- * The simulator must notice every rule that is left out: a simulator that finds nothing proves nothing.
- * Tries every other mutant, beginning with number `from`.
+ * Defines a test for every second mutant, beginning with index `from`. A mutant is a build without one safety
+ * rule, and the simulator must find a failure in it. This shows that the simulator can detect real bugs.
  */
 export function everyOtherIsKilled(from: 0 | 1): void {
   describe('the simulator or the exploration kills', () => {

@@ -1,4 +1,7 @@
-/** Leaves out one rule after another, and says how the simulator or the exploration notices it. */
+/**
+ * Mutation testing: builds the project without one safety rule at a time, and prints how the simulator or the
+ * model checker detects the bug.
+ */
 import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -82,7 +85,7 @@ function report(): void {
   if (alive.length > 0) process.exitCode = 1
 }
 
-/** The commands that run the failing seeds again, without the rule that was left out. */
+/** Prints the commands that reproduce each failure, in the build that lacks the rule. */
 function showCommands(): void {
   for (const mutant of chosen) {
     const kill = kills.get(mutant)

@@ -1,7 +1,9 @@
 import type { BrokenRule, Mutation } from '../../sim/broken/rule.ts'
 import { BROKEN_RULES } from '../../sim/broken/rules.ts'
 
-/** A rule that can be left out of a build, so that the whole program runs without it. */
+/**
+ * A deliberate bug for mutation testing: one safety rule that is removed from a build of the whole program.
+ */
 export interface Mutant extends Mutation {
   readonly name: string
   readonly rule: string

@@ -1,12 +1,15 @@
-/** Leaves a rule out of the text of one file, which may be TypeScript or compiled. */
+/**
+ * Removes the code of one safety rule from the text of a file, for mutation testing. The file may be
+ * TypeScript or compiled JavaScript.
+ */
 import type { ESTree } from 'rolldown/utils'
 import { anchorOf } from './anchors.ts'
 import type { Mutant } from './mutants.ts'
 
 /**
- * Returns the file without the rule.
+ * Returns the text of a file in which the code marked `// Rule: name` is removed or replaced.
  *
- * @param replacement - an expression by which that file reaches the function `mutant.change`.
+ * @param replacement - the expression that the patched code calls to run the function `mutant.change`.
  * @throws if the marked code cannot be changed in that way.
  */
 export function mutated({ name, change }: Mutant, file: string, source: string, replacement: string): string {
@@ -18,7 +21,8 @@ export function mutated({ name, change }: Mutant, file: string, source: string, 
   const part = partOf(anchor)
   if (isFunction(part) && part.body !== null) {
     if (change === 'remove') return replace(part.body, '{}')
-    // The old parameters and body become an arrow function, which keeps `this`.
+    // Wrap the original parameters and body in an arrow function, and pass it to the replacement. An arrow
+    // function keeps the original `this`.
     const [first] = part.params
     const end = part.params.at(-1)?.end ?? 0
     const parameters = first && { start: first.start, end: source[end] === ',' ? end + 1 : end }

@@ -15,7 +15,10 @@ import { marksIn } from './anchors.ts'
 import type { Mutant } from './mutants.ts'
 import { mutated } from './mutate.ts'
 
-/** Makes builds that each lack one rule. Such a build is one changed file, and hard links to all others. */
+/**
+ * Creates builds for mutation testing, each without one safety rule. Such a build has one patched file, and
+ * hard links to all other files.
+ */
 export class Workshop {
   /** The folder of the builds. */
   readonly root = mkdtempSync(join(tmpdir(), 'catenary-mutants-'))
@@ -35,7 +38,10 @@ export class Workshop {
     symlinkSync(join(project, 'node_modules'), join(this.root, 'node_modules'))
   }
 
-  /** Builds the project without one rule, and returns the path of its command line. */
+  /**
+   * Builds the project without the mutant's safety rule, and returns the path of that build's `catenary`
+   * program.
+   */
   build(mutant: Mutant): string {
     const mark = this.#marks.find(({ name }) => name === mutant.name)
     if (mark === undefined) throw new Error(`no source has a line "// Rule: ${mutant.name}"`)
@@ -43,7 +49,7 @@ export class Workshop {
     this.#fill(out, this.#unchanged, linkSync)
     const path = join(out, mark.file.replace(/ts$/, 'js'))
     const code = mutated(mutant, path, readFileSync(path, 'utf8'), 'withoutRule')
-    rmSync(path) // all builds share the linked file
+    rmSync(path) // Remove the hard link first. Writing through it would change the file in all builds.
     writeFileSync(path, code + loaderOf(mutant, join(out, 'sim', 'broken', 'rules.js')))
     return join(out, 'cli', 'main.js')
   }
@@ -59,7 +65,11 @@ export class Workshop {
   }
 }
 
-/** Loads the table of rules at the first call. An import would make a cycle: the table imports the cores. */
+/**
+ * Returns the code that is appended to a patched file. It defines `withoutRule`, which loads the mutant's
+ * replacement function at its first call. A static import would form a cycle, because the table of mutants
+ * imports the patched code.
+ */
 const loaderOf = ({ name }: Mutant, table: string) => `
 import { createRequire as requireForMutant } from 'node:module'
 var changeOfMutant

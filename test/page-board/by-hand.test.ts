@@ -50,7 +50,7 @@ class OneLink {
     this.#link.send(++this.#sent)
   }
 
-  /** Applies a fault to one of the messages in flight. */
+  /** Applies a fault to the message in flight that `which` selects. */
   do(which: number, fault: ParcelFault): void {
     const parcels = this.network.parcels()
     const parcel = parcels[which % Math.max(1, parcels.length)]

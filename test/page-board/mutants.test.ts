@@ -7,7 +7,10 @@ import type { BoardOptions } from '../../learn/page/board/options.ts'
 
 const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 
-/** A board, with helper methods for the test scenarios below. */
+/**
+ * Wraps a board (the teaching page's simulated cluster, driven by hand) with helper methods for the scenarios
+ * below.
+ */
 class Stage {
   readonly board: Board
 
@@ -187,7 +190,8 @@ const STORIES: Record<MutantName, Story> = {
     },
   },
   'longest-log': {
-    // This case needs a seed with which the visitor's session is connected to the leader.
+    // This scenario shows the bug only with a seed in which the page's own client session is connected to the
+    // Raft leader.
     shows: 'LeaderCompleteness',
     async run(stage) {
       const { board } = stage
@@ -215,7 +219,7 @@ const STORIES: Record<MutantName, Story> = {
 /** Number of seeds to try. A scenario does not work with every seed, but it works with one of these. */
 const SEEDS = 12
 
-/** Finds a run that shows what goes wrong without the rule. */
+/** Tries seeds until the scenario of this mutant (a removed safety rule) shows its expected failure. */
 async function shown(name: MutantName): Promise<{ readonly seed: number; readonly board: Board }> {
   const { options, shows, run } = STORIES[name]
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -240,8 +244,8 @@ describe('a rule that is left out', () => {
         expect(board.verdict.reason).toMatch(/^get x \(client-2, \d+ to \d+ ms\) found/)
         expect(board.history.marks.some(({ kind }) => kind === 'not-linearizable')).toBe(true)
       }
-      // For these mutants, check that the same scenario is correct with the rule. The simulator checks this
-      // for the other rules.
+      // For these four mutants, also check that the scenario passes when the safety rule is in place. For the
+      // other rules, the simulator checks that.
       if (!['no-lease-check', 'tail-without-lease', 'no-fence', 'no-handoff'].includes(name)) return
       const right = new Stage(await Board.open({ ...options, seed }))
       await run(right)

@@ -117,7 +117,7 @@ export function missed(
 }
 
 interface ScenarioResult {
-  /** The board after the run, or null if the text is not a valid scenario. */
+  /** The simulated cluster (board) after the run, or null if the text is not a valid scenario. */
   readonly board: Board | null
   /** The expectations that were not met, or why the text is not a valid scenario. Empty on success. */
   readonly failures: readonly string[]

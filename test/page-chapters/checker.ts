@@ -4,8 +4,8 @@ import type { Operation } from '../../sim/checker/operations.ts'
 import type { Verdict } from '../../sim/checker/verdict.ts'
 
 /**
- * Converts the calls and answers of a stage's clients into the checker's operations. The frame number serves
- * as the time.
+ * Converts the clients' calls and answers in an animated scenario into operations for the linearizability
+ * checker. The number of the animation frame serves as the time.
  */
 export function operationsOf(frames: readonly StageFrame[]): readonly Operation[] {
   return (frames.at(-1)?.operations ?? []).map(({ client, input, output, from, to }, id) => ({
@@ -18,7 +18,10 @@ export function operationsOf(frames: readonly StageFrame[]): readonly Operation[
   }))
 }
 
-/** Returns the checker's verdict, or null if the stage has no client operations. */
+/**
+ * Checks the clients' history in an animated scenario for linearizability. Returns null if it has no client
+ * operations.
+ */
 export function checkStage(frames: readonly StageFrame[]): Verdict | null {
   const operations = operationsOf(frames)
   return operations.length === 0 ? null : check(operations, { model: 'key-value' })

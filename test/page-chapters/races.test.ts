@@ -66,7 +66,8 @@ const [OVERLOADED, TIMED_OUT, PROMPT] = [within(150, 5000), within(1400, 2800), 
 const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
 
 /**
- * For each stop of a race: a phrase of its text, and the facts that the phrase claims about each protocol.
+ * The claims that the teaching page makes in its races (side-by-side simulations of protocols). For each
+ * pause of a race: a phrase of the displayed text, and the facts that it claims about each protocol.
  */
 const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   healthy: {

@@ -17,8 +17,8 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
-  // Visit the stops backwards, to check that the verdict of a later moment is not displayed at an earlier
-  // one.
+  // Visit the pauses (stops) of the guided run backwards. This checks that the verdict of a later moment is
+  // not still displayed at an earlier one.
   for (const { say, look, when, claims, atMs } of stops.toReversed()) {
     board.seek(atMs)
     const { view, verdict } = board

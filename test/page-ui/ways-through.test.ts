@@ -85,7 +85,7 @@ test('a story that the visitor changes loses its stops, and no step passes its l
   const done = runner.board?.actions.filter(({ action }) => action.type !== 'skew')
   expect(done).toMatchObject(scenario.actions)
   expect(runner.board?.verdict.conclusion).toBe('not-linearizable')
-  // The changed run is not used again.
+  // Loading the scenario again must give its original actions, without the one that the visitor added.
   await runner.loadTold(scenario, 0)
   expect(runner.board?.actions).toMatchObject(scenario.actions)
 })

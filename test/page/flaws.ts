@@ -28,7 +28,7 @@ const FLAWS = `({ textPx, lecture }) => {
   return flaws
 }`
 
-/** Opens a slide, and goes through its stops. */
+/** A browser script that opens one slide of the guide, and goes through all its steps (stops). */
 const WALK = `async (address, screen) => {
   const frame = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))
   dispatchEvent(new HashChangeEvent('hashchange', { newURL: new URL('#' + address, location).href }))

@@ -66,7 +66,8 @@ test('a race fits a hall, with type of 24 px at 1920 x 1080, and the width of a 
 test('the last stop of a race is there before its clusters have run, and they then show the same', async () => {
   const page = await goTo('15')
   await shows(page, 'Choose an answer')
-  // No timer fires within this script, so no cluster can run.
+  // This script reads the page before any timer can fire. So the simulated clusters have not run yet, and the
+  // text must be precomputed.
   const still = await page.evaluate(`(async () => {
     dispatchEvent(new HashChangeEvent('hashchange', { newURL: new URL('#15/tail-dies/3', location).href }))
     for (let i = 0; i < 20; i++) await null

@@ -1,4 +1,4 @@
-/** Every stop of the guide must fit on a lecture hall's screen, and on a phone. */
+/** Every step (stop) of the teaching page's guide must fit on a lecture hall's screen, and on a phone. */
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
 import { addressOf, slidesOf } from '../../learn/page/chapters/position.ts'

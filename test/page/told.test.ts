@@ -79,7 +79,7 @@ test('Share names no file, opens beside the chapter, and does what is still to c
   await again.locator('.scenario.running', { hasText: 'Answer the old clean value' }).waitFor()
   await again.evaluate('window.catenary.runner.setSpeed(100); window.catenary.runner.play()')
   await again.getByText('Not linearizable', { exact: true }).waitFor()
-  // A run without stops pauses at a violation, too.
+  // Playback must pause at a violation, even in a run that has no predefined pauses (stops).
   expect(await again.evaluate('window.catenary.runner.playing')).toBe(false)
 })
 
@@ -136,7 +136,7 @@ test('no label of the lock with a herd covers another', async () => {
   expect(await flawsAt(await goTo('13'), ['13/herd'], desk)).toEqual([])
 })
 
-// screens.test.ts does the same for every stop of the guide, in the long tests.
+// In the long tests, screens.test.ts makes this check for every step of the guide.
 test.each(SCREENS)(
   'at $width x $height, the values, the clients and the verdict can be read',
   async (screen) => {

@@ -44,7 +44,10 @@ interface Story {
   readonly user?: string
   readonly password?: string
   readonly users?: UserDirectory
-  /** The hellos as each side has seen them (the channel binding). */
+  /**
+   * The handshake frames (hellos) of the connection, as the client and as the server saw them. SCRAM signs
+   * them as its channel binding.
+   */
   readonly seen?: { readonly client: Uint8Array | null; readonly server: Uint8Array | null }
 }
 
@@ -101,7 +104,8 @@ describe('SCRAM-SHA-256', () => {
       type: 'refused',
       reason: 'has not seen the hellos that were said here',
     })
-    // A man in the middle cannot just substitute the `c` that the server expects, because `c` is signed, too.
+    // `c` is SCRAM's channel binding attribute. A man in the middle cannot replace it with the value that the
+    // server expects, because the client's proof also signs `c`.
     const { server, proof } = prove({ seen: { client: other, server: hellos } })
     const right = prove().proof.split(',')[0] ?? ''
     expect(server.onFinal(proof.replace(/^c=[^,]+/, right)).type).toBe('refused')

@@ -9,7 +9,8 @@ test('a key has the slot that clients of Redis Cluster compute', () => {
   fc.assert(
     fc.property(fc.array(byte, { maxLength: 12 }), (bytes) => {
       const key = String.fromCharCode(...bytes)
-      // After an empty tag, the library looks for another one, but Redis does not.
+      // Skip keys with an empty hash tag `{}`. The reference library then looks for a later tag, but Redis
+      // does not.
       fc.pre(!key.includes('{}'))
       expect(slotOf(asKey(key))).toBe(keyHashSlot(Buffer.from(bytes)))
     }),

@@ -175,7 +175,9 @@ describe('a member that lacks what is gone', () => {
     world.cutOnly(absent)
     absent.host.store.setMeta({ receivingSnapshot: true })
     const { host, flushes } = world.restart(absent.name)
-    expect(flushes).toHaveLength(0) // the log must first record that its older records are invalid
+    // The emptied store is not flushed yet, because the log must first record that its older records are
+    // invalid.
+    expect(flushes).toHaveLength(0)
     await world.pass(200)
     expect([flushes.length, host.status.receivingSnapshot]).toEqual([1, true])
     flushes.pop()?.()
@@ -191,8 +193,8 @@ describe('a member that lacks what is gone', () => {
     absent.host.store.setMeta({ receivingSnapshot: true })
     world.restart(absent.name)
     await world.pass(200)
-    // The store is now empty, with no trace of the partial snapshot. So only the log can record that its
-    // older records are invalid.
+    // Restart a second time. The store is now empty, and no longer shows that a snapshot was interrupted. So
+    // the member must learn from its log that the older records are invalid.
     const third = world.restart(absent.name)
     expect(third.host.raft).toMatchObject({ term, log: { last: 0 } })
     world.cutOnly(null)

@@ -12,8 +12,8 @@ export const NAMES = ['n1', 'n2', 'n3'].map(asServerId)
 export type Answer = Parameters<QuorumHost['reply']>[1]
 
 /**
- * One incarnation of a member. The test receives its answers, and decides when a flush of its store may
- * begin.
+ * One run of a Raft member, from a start to the next restart. The test receives its answers, and decides when
+ * a flush of its store may begin.
  */
 export class Node {
   readonly name: ServerId

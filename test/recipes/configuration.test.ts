@@ -17,7 +17,8 @@ let reader: CoordinatorClient
 let writer: CoordinatorClient
 beforeAll(async () => {
   world = await World.start()
-  // The reader uses another member than the writer, so its member may lag behind acknowledged writes.
+  // The reader connects to a different coordinator than the writer, so it may not see acknowledged writes
+  // yet.
   reader = world.client({ member: 1 })
   writer = world.client({ member: 2 })
 })
@@ -30,8 +31,8 @@ const parts = (word: string) => ({ a: word, b: word })
 const whole = (word: string) => `a=${word} b=${word}`
 
 /**
- * Wraps the reader. Before its request number `position`, `happens` runs and its changes reach the reader's
- * member.
+ * Wraps the reader's client. Before its request number `position`, the wrapper runs `happens`, and waits
+ * until the reader's coordinator has those changes.
  */
 function interrupted(position: number, happens: () => Promise<void>): CoordinatorClient {
   let count = 0
@@ -108,7 +109,8 @@ describe('one transaction', () => {
   })
 })
 
-// This test kills the leader, so it runs last: each client of the tests above knows only one member.
+// This test kills the leader, so it must run last. The clients of the tests above know only one coordinator
+// each, and could not move to another.
 test('a reader that waits gets the next whole one; the leader dies in between', async () => {
   await publishWithReady(writer, '/service', parts('one'))
   const everybody = world.client()

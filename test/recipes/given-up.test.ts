@@ -1,4 +1,7 @@
-/** Whenever a recipe is cancelled, it must leave no znode behind, and must return to its caller at once. */
+/**
+ * Tests the cancellation of ZooKeeper recipes, such as locks. A cancelled recipe must leave no znode behind,
+ * and must return to its caller at once.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
@@ -63,7 +66,8 @@ test.each(Object.entries(MAKING))(
         if (n % 2 === 1) mortal.loseNextReply() // loses the current reply
         enough()
       })
-      const late = setTimeout(enough, 200) // in case the recipe waits for another client
+      // Also cancel after 200 ms, because a recipe that waits for another client gets no more replies.
+      const late = setTimeout(enough, 200)
       const outcome = await recipe(client, giveUp.signal).catch((error: unknown) => error)
       clearTimeout(late)
       if (outcome !== undefined) expect(outcome).toMatchObject({ message: 'enough' })

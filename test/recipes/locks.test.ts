@@ -69,7 +69,8 @@ describe('locks (ZooKeeper §2.4)', () => {
     const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple', 12)
     console.log(`simple lock: 11 waiters, ${wakeUps} wake-ups, of which 11 could go on`)
     expect(order).toHaveLength(11)
-    // At most 11 + 10 + ... + 1 wake-ups. A client misses one if it is not waiting again at the next release.
+    // Each release wakes all waiters, which gives at most 11 + 10 + ... + 1 wake-ups. The bound here is
+    // lower, because a woken client may not be waiting again by the next release.
     expect(wakeUps).toBeGreaterThan(22)
   })
 
@@ -114,7 +115,8 @@ describe('locks (ZooKeeper §2.4)', () => {
     const next = acquireLock(world.client(), '/locks/dead')
     mortal.die()
     const lock = await next
-    await aborted(first.signal) // the client cannot be notified, so its own timer aborts
+    // The disconnected holder cannot be told that it lost the lock, so its own timer must abort the signal.
+    await aborted(first.signal)
     expect(lock.token).toBeGreaterThan(first.token)
     mortal.revive()
     await eventually('the session is known to be over', () => mortal.client.state === 'expired')
@@ -195,7 +197,8 @@ test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers togethe
   await inLine(3)
   const secondWrite = note('write 2', acquireWriteLock(d, path, { onWakeUp }))
   await inLine(4)
-  // The paper's `goto 3` would loop for ever over the current list of children, which contains both writers.
+  // Two more readers queue behind both writers. The read lock in the ZooKeeper paper would loop for ever
+  // here: its `goto 3` checks the old list of children again, which still contains both writers.
   const lateReads = [e, f].map((client) => note('read', acquireReadLock(client, path, { onWakeUp })))
   await inLine(6)
   expect(events).toEqual([])

@@ -96,7 +96,10 @@ export class World {
     }
   }
 
-  /** @param options.member - the only member that the client knows. Default: it knows all members. */
+  /**
+   * @param options.member - the number of the only coordinator that the client knows. Default: it knows all
+   * coordinators.
+   */
   mortal(options: { sessionTimeoutMs?: number; member?: number } = {}): Mortal {
     const { sessionTimeoutMs = 4000, member } = options
     const numbers = member === undefined ? this.ensemble.numbers : [member]

@@ -90,7 +90,7 @@ describe('connections that never log in', () => {
     await dial(asking).closed
     const leaving = dial(asking)
     await login(leaving)
-    leaving.socket.write('RESET\r\n') // unauthenticated again
+    leaving.socket.write('RESET\r\n') // RESET logs the client out, so it counts as unauthenticated again.
     await leaving.closed
     await ping(known)
     await ping(open)

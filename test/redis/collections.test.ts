@@ -99,7 +99,8 @@ const FORMS = [
   'ZUNION 2 K K WEIGHTS S S ?WITHSCORES',
   'ZINTER 2 K K AGGREGATE MIN|MAX|SUM WITHSCORES',
   'ZINTERCARD 2 K K',
-  // The order of names is only defined where all scores are equal.
+  // The commands for lexicographic ranges use their own sorted set, in which every score is 0. Redis defines
+  // their result only if all scores are equal.
   'ZADD {t}n 0 M 0 M 0 M',
   'ZRANGEBYLEX|ZREVRANGEBYLEX {t}n L L ?LIMIT ?I ?I',
   'ZRANGE {t}n L L BYLEX ?REV',

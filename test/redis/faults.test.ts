@@ -76,7 +76,10 @@ test.each([
 
 const EMPTY: ProgramState = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
 
-/** Runs requests as one program. @returns the number of its writes, and its error if it was refused. */
+/**
+ * Runs Redis requests as one atomic batch (program). @returns the number of its writes, and its error if it
+ * was refused.
+ */
 function run(requests: readonly string[][], state = EMPTY, scriptTimer: ScriptTimer = countingTimer()) {
   const host = new ProgramHost({ ...nodeRedisPorts, scriptTimer }, () => {})
   const given = requests.map((words) => Args.of(words)).map((args) => ({ command: commandOf(args), args }))

@@ -1,4 +1,7 @@
-/** A client at the native port encodes its programs itself, so a program may contain any bytes. */
+/**
+ * A program is an encoded batch of Redis commands. A client of our own protocol encodes programs itself, so
+ * the server must cope with programs that contain any bytes.
+ */
 
 import { expect, test } from 'vitest'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'

@@ -52,7 +52,8 @@ test.each([
   expect(await ask('HGET', 'h', 'f7')).toBe('$-1\r\n')
   await ask('DEL', 'h')
   await ask('DEL', '{h}x')
-  // `beforeEach` of the next test waits until no field is left.
+  // The fields of the deleted hashes are removed in the background. `beforeEach` checks that before the next
+  // test, by waiting until none is left.
 })
 
 test('HSCAN shows every field once, while others come and go', async () => {

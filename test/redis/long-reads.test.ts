@@ -1,6 +1,6 @@
 /**
- * The time limit for one slice of a long read must hold on a slow machine. Here the clock advances only for
- * each item that the store reads.
+ * A long read runs in slices, so that other clients are served in between. The time limit of a slice must
+ * also hold on a slow machine. In these tests, the clock advances only when the store reads an item.
  */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
@@ -21,7 +21,10 @@ let solo: SoloServer
 let wire: RedisWire
 let other: RedisWire
 let [nowMs, msPerItem, longestMs, pieces] = [0, 0, 0, 0]
-/** Called after each read-only program. The listener gets the program's answer when this has settled. */
+/**
+ * A hook that is called after each slice of a read. The Redis listener gets the slice's result only when the
+ * hook's promise has settled.
+ */
 let afterPiece: () => unknown = () => {}
 
 beforeAll(async () => {
@@ -62,7 +65,7 @@ beforeAll(async () => {
 })
 
 beforeEach(() => {
-  nowMs += 60_000 // the reads of earlier tests are forgotten
+  nowMs += 60_000 // Skip a minute, so that the server has forgotten the reads of earlier tests.
   ;[msPerItem, longestMs, pieces, afterPiece] = [0, 0, 0, () => {}]
 })
 

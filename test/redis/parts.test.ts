@@ -117,7 +117,7 @@ test('a program travels in a message with others, and is then encoded', () => {
 })
 
 test('however many connections a user has, his writes leave room for those of others', () => {
-  // Nothing is ever answered.
+  // The fake store below never answers a write, so every accepted write stays in flight.
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
   const listener = {
     store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
@@ -139,7 +139,8 @@ test('however many connections a user has, his writes leave room for those of ot
     }
     return count
   }
-  // The user's limit, plus one request for each further connection.
+  // The user's 100 connections share a limit of 16,384 writes in flight. The first 16 connections use it up,
+  // and each of the other 84 may still send one write.
   expect(fill('mallory', 100)).toBe(16_384 + 84)
   expect(fill('ann', 1)).toBe(1024)
 })

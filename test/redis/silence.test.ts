@@ -134,7 +134,8 @@ test.each(['proxy', 'cluster'] as const)(
     await skipUntil(told)
     expect(await told).toEqual([expect.stringMatching(/invalidate\r\n\$-1\r\n$/), FLUSH, FLUSH, FLUSH, FLUSH])
     await skipUntil(events.untilClosed())
-    // The flush is repeated, because a client may have read the keys through another server.
+    // The server tells its clients again to flush their caches, because they may have read and cached the
+    // keys through another server meanwhile.
     const again = Promise.all(caches.map((wire) => wire.reply()))
     await skipUntil(again)
     expect(await again).toEqual([FLUSH, FLUSH, FLUSH, FLUSH])
@@ -147,7 +148,8 @@ test('a feed that is far behind counts as silent, although reads succeed', async
   await cache.ask('GET', 'lagging')
   cluster.node('n3').listeners.proxy.store.changes = () => {}
   const told = cache.reply()
-  // The changefeed request in flight may still return one page.
+  // Keep writing while time passes, because a changefeed request that was already in flight may still return
+  // one page of changes.
   await skipUntil(told, () => writer.send(Buffer.from('SET other v\r\n')))
   expect(await told).toBe(FLUSH)
 })

@@ -11,7 +11,11 @@ const C0 = asChainId('c0')
 const WRITTEN = { type: 'written', version: asSeq(1), number: null } as const
 const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
 
-/** The write lane of a proxy at n1. The test simulates the local head and the native client. */
+/**
+ * A test setup for the queue that keeps a Redis connection's writes in order (its lane), at a proxy on the
+ * server n1. The test plays both destinations: the local head, and the client that forwards writes to other
+ * servers.
+ */
 class Rig {
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })
   /** Whether the local head appends an entry for the next writes. */

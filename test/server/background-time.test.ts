@@ -14,7 +14,7 @@ const unexpected = (error: unknown) => {
 test('chains whose steps are slow make one in an iteration, one chain after another', async () => {
   const ports = portsWithoutDisk(unexpected)
   let nowMs = 1000
-  /** For each iteration, the chains that did a step of background work. */
+  /** For each iteration of the event loop, the chains that did a step of background work in it. */
   const steps: string[][] = [[]]
   const server = new DataServer(
     {
@@ -47,7 +47,8 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
         const expired = store.expired.bind(store)
         store.expired = (wallMs, limit, from) => {
           const due = expired(wallMs, limit, from)
-          if (limit === 1 || due.length === 0) return due // the server only checks whether it is idle
+          // Do not count a call that only checks whether there is work, or that finds none.
+          if (limit === 1 || due.length === 0) return due
           nowMs += 20
           steps.at(-1)?.push(chain)
           return due

@@ -47,7 +47,8 @@ test('that a replica is a member stays in the log until its store says so, whate
   log.onStoreFlushed(A, 2, 1)
   expect(wal.cut, 'the record of b is the second').toBeLessThanOrEqual(2)
 
-  log.onStoreFlushed(B, 0, 3) // this batch was sealed before the membership changed
+  // This flush covers membership only up to epoch 3, so the log must keep the record of epoch 4.
+  log.onStoreFlushed(B, 0, 3)
   expect(wal.cut).toBeLessThanOrEqual(2)
 
   log.onStoreFlushed(B, 0, 4)

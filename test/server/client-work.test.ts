@@ -1,6 +1,6 @@
 /**
- * Native requests must share the event loop fairly, even if they run later than they arrive. These tests
- * count work, not time.
+ * Requests of our own (native) protocol must share the event loop fairly, even if they are queued and run
+ * later. These tests count units of work, not time.
  */
 
 import { expect, onTestFinished, test } from 'vitest'

@@ -94,7 +94,10 @@ test('a watch that waits tells nothing more once its grant has been taken away',
   await expect(next).rejects.toMatchObject({ code: 'FORBIDDEN' })
 })
 
-/** Gives the replica all requests that wait for the scheduler, without an iteration in which anything commits. */
+/**
+ * Passes all requests that wait in the scheduler to the replica. It does not end the iteration of the event
+ * loop, so nothing commits.
+ */
 function takeAllRequests(): void {
   const { scheduler } = solo.server
   do {

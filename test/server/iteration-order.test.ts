@@ -1,5 +1,6 @@
 /**
- * Tests the order of a data server's actions at the end of an iteration. Durability depends on this order.
+ * Tests the order of a data server's actions at the end of an iteration of its event loop. Durability depends
+ * on this order.
  */
 
 import { expect, test } from 'vitest'
@@ -19,8 +20,8 @@ const unexpected = (error: unknown) => {
 }
 
 /**
- * Returns the actions of the head of a two-member chain, in the iteration in which it connects, receives a
- * write and forwards it.
+ * Returns the actions of the head of a two-member chain during one iteration of its event loop. In that
+ * iteration it connects, receives a write and forwards it.
  */
 async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
   const did: string[] = []

@@ -10,7 +10,10 @@ import type { MembershipServer } from '../../server/membership/membership-ports.
 import { Ensemble, eventually } from '../coordinator-process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
-/** A server with a membership and nothing else. */
+/**
+ * Creates only the part of a data server that registers at the coordinators and holds the lease. The rest of
+ * the server is fake.
+ */
 function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
   const said: string[] = []
   const bugs: unknown[] = []

@@ -4,8 +4,8 @@ import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/id
 import { startSoloServer } from '../support/solo-server.ts'
 
 /**
- * Regression test: the reply with the map waited for the end of an iteration, but only replicas started
- * iterations.
+ * Regression test. A server sends the cluster map at the end of an iteration of its event loop. Only replicas
+ * used to schedule that end, so a server without replicas never answered.
  */
 test('a server that has no replica yet tells clients who has', async () => {
   const cluster = 'no-replica'

@@ -44,7 +44,7 @@ test('the head tells of each configuration once a write has committed in it: who
   look(1000, before, 10, 9)
   look(1010, before, 10, 10)
   expect(told).toHaveLength(1) // only the initial configuration is reported
-  look(1100, before, 12, 10) // two writes, and n2 dies
+  look(1100, before, 12, 10) // Two more writes arrive but do not commit, because n2 has died.
   look(3000, before, 13, 10)
   stories.heardWhy(after, 'the session of n2 has expired')
   look(3100, after, 13, 10)

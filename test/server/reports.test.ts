@@ -29,7 +29,8 @@ test('a report takes one request, and ends in a znode of its own session whateve
   }
   await report(1)
   await other.delete(PATH)
-  await other.create(PATH, '{}', { ephemeral: true }) // it has the version that the server expects
+  // Another session now owns the znode, and its version happens to be the one that the server expects.
+  await other.create(PATH, '{}', { ephemeral: true })
   await report(2)
   const looks = vi.spyOn(client, 'exists')
   await report(3)

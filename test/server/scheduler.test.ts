@@ -63,7 +63,8 @@ test('connections get equal time, whatever their pieces cost', () => {
   for (let i = 0; i < 10; i++) nextIteration() // warm up, because the second connection started later
   const ran = Array.from({ length: 200 }, nextIteration).flat()
   const count = (name: string) => ran.filter((each) => each === name).length
-  // One connection may be ahead by one piece of work, and the other by its saved credit.
+  // Both connections must get the same time, within 60 ms. One may be ahead by a piece of work (50 ms), and
+  // the other by time that it was granted earlier and has not used.
   expect(Math.abs(50 * count('long') - count('short'))).toBeLessThanOrEqual(60)
 })
 

@@ -1,4 +1,4 @@
-/** The schema of the status is what servers really send. */
+/** Checks that the status that real servers send matches its schema. */
 import { expect, test } from 'vitest'
 import { parseJson } from '../../protocol/json.ts'
 import { dataServerStatusSchema } from '../../protocol/status.ts'

@@ -53,7 +53,8 @@ test('a server that cannot read its predecessor says of which chain and which en
   const status = server.status()
   expect(status.replicas[0]?.unreadable?.seq).toBe(2)
   expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
-  // A sender that is not a server of this cluster cannot change this status.
+  // The same corrupt payload from an unknown sender is refused too, but the status must still name n0 as its
+  // source.
   expect(() => server.incoming.onPayload('unknown', payload, ANYBODY)).toThrow(FrameError)
   expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })

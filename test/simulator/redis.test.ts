@@ -13,7 +13,10 @@ import { host } from '../support/program-host.ts'
 
 const SHORT = { redis: true, faultSeconds: 3, servers: 3, faults: ['slot-moves', 'crash'] } as const
 
-/** Commands that the simulated clients send from their own code, and not from a template. */
+/**
+ * The Redis commands that each simulated client sends from its own code, by the client's file. All other
+ * commands are generated from templates.
+ */
 const OF_ROLES = {
   'key-client.ts': 'hello select multi exec discard watch quit reset',
   'scan-client.ts': 'scan keys dbsize flushdb flushall',

@@ -26,7 +26,10 @@ const stat = (mzxid: number) => ({
   pzxid: 1,
 })
 
-/** A scripted client and member, with an observer that checks the messages between them. */
+/**
+ * Plays both sides of a conversation between a ZooKeeper client and a coordinator. The observer under test
+ * checks the messages.
+ */
 class Story {
   readonly changes: Record<string, number[]> = {}
   committed = 0

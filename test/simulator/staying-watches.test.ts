@@ -41,7 +41,10 @@ function write(client: CoordinatorClient, rng: Rng): Promise<unknown> {
   return draw === 2 ? client.setData(path, 'y') : client.delete(path)
 }
 
-/** Breaks the watcher's connection, and sometimes also takes its member down. */
+/**
+ * Breaks the watching client's connection, and sometimes also takes down the coordinator that it was
+ * connected to.
+ */
 function disturb(world: Ensemble, rng: Rng): void {
   const name = rng.pick(world.members)
   const process = world.processOf(name)

@@ -136,7 +136,7 @@ describe('the committed tree', () => {
       log.commitAs({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
     }
     write(4)
-    write(4) // a duplicate has no effect, nor has a write after a gap
+    write(4) // Write number 4 is a duplicate, and number 6 skips 5. Neither has any effect.
     write(6)
     resume(OWNER.connection + 1)
     write(5)

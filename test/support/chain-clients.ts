@@ -46,7 +46,10 @@ interface ReadOp {
   readonly client: Client
   readonly command: ReadCommand
   readonly options: ReadOptions
-  /** The highest seq of any write or strong read that had finished when this read began. */
+  /**
+   * The oldest state that a strong read may return: the highest seq of any write or strong read that had
+   * finished when this read began.
+   */
   readonly floor: number
   /** The version of each key that the client's weak reads had returned when this read began. */
   readonly seen: ReadonlyMap<Key, number>
@@ -456,7 +459,8 @@ export class Clients implements Watcher {
     keys.forEach((key, i) => {
       const log = server.replica?.log
       const value = values[i] ?? null
-      // An absent key has no version, so assume the newest tombstone that this replica has.
+      // A read of an absent key returns no version. Assume that it saw the newest deletion of the key that
+      // this replica has.
       const dirty = log?.dirtyVersions(key)?.findLast(({ write }) => write.value === null)?.seq
       const commit = log?.commit.seq ?? 0
       const clean = this.committed.writtenAt(key, commit)
@@ -464,7 +468,8 @@ export class Clients implements Watcher {
       const seen = op.seen.get(key) ?? 0
       if (shown < seen && this.committed.writtenAt(key, seen) === seen)
         throw new Violation(`a client that saw ${key} at ${seen} is shown ${shown}: ${what()}`)
-      // For later reads, remember only the oldest version that this answer can stand for.
+      // If the key is absent, several deletions could explain the answer. Remember the oldest of these
+      // versions, so that a correct later read is not reported as going backwards.
       const certain = value?.version ?? (this.committed.stateAt(key, commit) === null ? clean : shown)
       op.client.seen.set(key, Math.max(op.client.seen.get(key) ?? 0, certain))
     })

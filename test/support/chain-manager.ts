@@ -9,9 +9,11 @@ export interface Change {
 }
 
 /**
- * Lists all single changes that ARCHITECTURE §4 allows now, the most urgent first. A change never removes the
- * last serving member (ServingNeverEmpty), and marks no member as serving that has not reported it in this
- * epoch (HandoffBeforeServing).
+ * Lists every single change of a chain's configuration that ARCHITECTURE §4 allows now, the most urgent
+ * first. Two invariants limit the list:
+ * - ServingNeverEmpty: the last serving member is never removed.
+ * - HandoffBeforeServing: a member is marked as serving only after it has reported that it serves in this
+ *   epoch.
  */
 export function allowedChanges(
   world: ChainWorld,

@@ -175,7 +175,7 @@ export class ChainWorld {
   readonly trace: string[] | null
   watcher: Watcher | null = null
   onEffect: ((server: ChainServer, effect: Effect) => void) | null = null
-  /** Called at the end of each iteration of a server. */
+  /** Called at the end of each iteration of a server's event loop. */
   onIteration: ((server: ChainServer) => void) | null = null
   nowMs = 1000
   /** Number of snapshots that replicas have begun to receive. */
@@ -345,8 +345,8 @@ export class ChainWorld {
   }
 
   /**
-   * The coordinator expires a session whose lease has run out. The server learns this when it opens its next
-   * session.
+   * Expires a server's session at the coordinator. Its lease must have ended before. The server is not told,
+   * and notices only when it opens its next session.
    */
   expireSession(server: ChainServer): void {
     if (server.leased && server.up) throw new Violation(`session of ${server.id} expires under a live lease`)
@@ -385,7 +385,10 @@ export class ChainWorld {
     this.note(() => `configuration ${JSON.stringify(config)}`)
   }
 
-  /** Delivers a configuration as a watch would: the newest one, or one that was the newest a moment ago. */
+  /**
+   * Delivers a chain configuration to a server, as a ZooKeeper watch would. It is the newest one by default,
+   * but may be slightly out of date.
+   */
   tellConfig(server: ChainServer, config = this.config): void {
     server.iterate([{ type: 'config', config }])
   }

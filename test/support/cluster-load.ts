@@ -27,7 +27,10 @@ const PAGE = 500
 
 const cleanKeys = Array.from({ length: CLEAN_KEYS }, (_, n) => `clean/${n}`)
 
-/** The counts that give the lower and the upper bound of a key's final value. */
+/**
+ * Counts the writes of one key. Its final value must be at least `acknowledged`, and at most `acknowledged +
+ * unknown`, where `unknown` counts the writes without a definite answer.
+ */
 interface Count {
   acknowledged: number
   unknown: number
@@ -210,7 +213,8 @@ export class ClusterLoad {
     const deadline = performance.now() + 30_000
     const moved = (kind: keyof Stalls) => {
       const { done } = this.#kinds[kind]
-      return done - from[kind] >= count + 32 // up to 32 may already have been in flight
+      // Wait for 32 more, because up to 32 operations may have started before this call.
+      return done - from[kind] >= count + 32
     }
     while (!(moved('reads') && moved('cleanReads') && moved('writes'))) {
       if (performance.now() > deadline) throw new Error(`no progress in 30 s: ${JSON.stringify(this.#kinds)}`)

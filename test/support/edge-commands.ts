@@ -45,7 +45,7 @@ interface Command {
   readonly fields: readonly Field[]
   /** Fields that also accept a value above the maximum, and treat it like the maximum. */
   readonly open?: readonly Field[]
-  /** Fields that may be 0 here. */
+  /** Fields that this command accepts with the value 0, although other commands may refuse it. */
   readonly empty?: readonly Field[]
   /** Sends the command. Rejects if the listener refuses it. */
   send(listeners: Listeners, numbers: Numbers, keys: Keys): Promise<unknown>

@@ -2,10 +2,13 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import { ForgetfulStore, type StoreWrite } from '../../sim/server/forgetful-store.ts'
 
-/** A store that writes one batch at the end of each iteration, and remembers its state after every batch. */
+/**
+ * A store that writes one batch at the end of each iteration of the event loop. It remembers its state after
+ * every batch, so that a simulated crash can return to an earlier one.
+ */
 export class IterationStore extends ForgetfulStore {
   #writes: StoreWrite[] = []
-  /** Length of `#writes` at the end of each iteration. */
+  /** The length of `#writes` at the end of each iteration of the event loop. */
   #states: number[] = [0]
 
   protected override wrote(write: StoreWrite): void {
@@ -23,7 +26,7 @@ export class IterationStore extends ForgetfulStore {
     return this.#states.length
   }
 
-  /** Returns a copy of this store as it was after a given iteration. */
+  /** Returns a copy of this store as it was after the batch with the number `state`. */
   copyOf(state: number): MemoryStore {
     const copy = new MemoryStore()
     for (const write of this.#writes.slice(0, this.#states[state])) write(copy)
@@ -36,7 +39,7 @@ export class IterationStore extends ForgetfulStore {
     this.flushSealed()
   }
 
-  /** Simulates a crash, which loses a random number of the unflushed iterations. */
+  /** Simulates a crash, which loses a random number of the newest unflushed batches. */
   crash(rng: Rng): void {
     const iterations = this.sealed.length
     const kept = rng.chance(0.3) ? iterations : rng.below(iterations + 1)

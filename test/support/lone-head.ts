@@ -134,7 +134,8 @@ export class LoneHead {
   }
 
   /**
-   * Delivers ticks. After each one, it runs enough iterations for all background steps that a tick allows.
+   * Delivers ticks. After each tick, it runs the event loop long enough for all background work that one tick
+   * allows.
    */
   tick(times = 1): void {
     for (let tick = 0; tick < times; tick++) {

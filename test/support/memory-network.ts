@@ -53,7 +53,7 @@ interface Pair {
    * break.
    */
   linked: boolean
-  /** Number of breaks so far. A payload of an earlier incarnation of the link is lost. */
+  /** How often this link has broken. A payload that was sent before the latest break is lost. */
   incarnation: number
   /** Bytes in flight, by sender. */
   readonly queuedBytes: Map<string, number>

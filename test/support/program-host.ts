@@ -3,11 +3,13 @@ import { programRunnerOf } from '../../redis/program.ts'
 import { ProgramHost } from '../../redis/program-host.ts'
 
 /**
- * Real ports, except that the CPU clock stands still. So only the count of its work stops a program, on any
- * machine.
+ * The real dependencies (ports) of the Redis listener, but with a CPU clock that stands still. A long script
+ * is then stopped only by its count of work, which is the same on every machine.
  */
 export const untimedPorts = { ...nodeRedisPorts, cpuMs: () => 0 }
 
-/** A host for tests that run programs and do not care which scripts it knows. */
+/**
+ * A shared runner of Redis commands and scripts, for tests that do not care which scripts are in its cache.
+ */
 export const host = new ProgramHost(untimedPorts)
 export const runProgram = programRunnerOf(host)

@@ -29,7 +29,7 @@ export class Operator {
   async type(command: string): Promise<void> {
     const unit = /^systemctl restart catenary-(?:server|coordinator)@(\S+)$/.exec(command)?.[1]
     if (unit === undefined) return this.#run(command)
-    // Like systemctl, it returns when the process runs, and not when it is ready.
+    // Like systemctl, return as soon as the process has started, without waiting until it is ready.
     await this.#cluster.process(unit).stop()
     this.#cluster.process(unit).start()
   }

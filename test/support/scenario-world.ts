@@ -47,8 +47,9 @@ const bytes = (text: string) => Uint8Array.from(text, (c) => c.charCodeAt(0))
 const text = (value: Uint8Array) => String.fromCharCode(...value)
 
 /**
- * One chain in which every event is a command, and every effect a line of text. Nothing happens by itself:
- * messages wait for `deliver`, syncs for `sync`, time for `tick` or `wait`.
+ * A simulated chain that runs the commands of a scenario file, and prints each effect as a line of text.
+ * Nothing happens by itself: a message needs the command `deliver`, a disk sync needs `sync`, and time passes
+ * only with `tick` or `wait`.
  */
 export class ScenarioWorld {
   #world: ChainWorld | null = null

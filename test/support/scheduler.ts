@@ -1,6 +1,9 @@
 import { Scheduler } from '../../server/scheduler.ts'
 
-/** Makes a scheduler without a server. The test moves its clock and ends its iterations. */
+/**
+ * Creates a server's scheduler without the server. The test advances its clock, and ends each iteration of
+ * the event loop by hand.
+ */
 export function handScheduler() {
   const clock = { ms: 0 }
   const scheduler = new Scheduler({ nowMs: () => clock.ms, needsEnd: () => {}, beforeWork: () => {} })

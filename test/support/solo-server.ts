@@ -68,7 +68,7 @@ interface SoloOptions {
   }
   /** Another server that is the head of the chains. This server is then its successor. */
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
-  /** The clocks that measure programs. Default: programs use no CPU time. */
+  /** The clocks that measure how long Redis commands and scripts run. By default, they use no CPU time. */
   readonly clocks?: Pick<RedisPorts, 'timers' | 'cpuMs'>
   /** Decides which users may connect. Default: everybody. */
   readonly access?: Access

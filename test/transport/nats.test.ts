@@ -11,7 +11,10 @@ import { parseNatsUrl } from '../../transport/nats-url.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
 import { Ear, numbered } from './fabrics.ts'
 
-/** Creates an inbox, and records its output. */
+/**
+ * Creates the receiving side of the NATS transport (`NatsInbox`), and records each of its callbacks as a line
+ * of text.
+ */
 function listen(frameBytesMax = 1000) {
   const said: string[] = []
   const inbox = new NatsInbox(frameBytesMax, VERSIONS, {

@@ -224,7 +224,9 @@ describe('who does not is refused', () => {
       transport.send('n1', numbered(1))
       await ears.client.until('the link breaks', () => ears.client.downs.length === 1)
       expect(ears.client.downs[0]?.reason).toContain(`a proof at ${iterations} iterations`)
-      expect(ears.false.errors).toEqual([]) // the impostor would report any proof, right or wrong
+      // The client has sent no proof of its password: the fake server would log an error for any proof, right
+      // or wrong.
+      expect(ears.false.errors).toEqual([])
       transport.setAddress('n1', n1.address)
       transport.send('n1', numbered(2))
       await ear.until('ann is heard at the right server', () => heard('client-1'))

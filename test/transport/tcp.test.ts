@@ -160,7 +160,7 @@ describe('tcp links', () => {
     })
     expect(n1.send('twin', numbered(3))).toBe(true)
     await answered
-    expect(numberOf(payloads[1] ?? numbered(0))).toBe(3) // after n1's hello
+    expect(numberOf(payloads[1] ?? numbered(0))).toBe(3) // The payload at index 0 is n1's handshake (hello).
   })
 
   test('an alias reaches whoever listens; an id reaches only its owner', async () => {

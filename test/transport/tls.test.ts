@@ -175,7 +175,7 @@ describe('links over TLS', () => {
     await new Promise((resolve) => socket.once('connect', resolve))
     const start = performance.now()
     await n1.close()
-    // Otherwise it would take the 5 s for which a listener waits for a hello.
+    // `close` must not wait for the silent connection, which would time out only after 5 s.
     expect(performance.now() - start).toBeLessThan(4000)
   })
 })
@@ -212,7 +212,7 @@ describe('certificates', () => {
   })
 })
 
-/** The name that the listener reports. */
+/** Connects over TLS, and returns the common name (CN) in the listener's certificate. */
 function nameAt({ address }: ListeningTransport): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = tlsConnect({ ...address, ...TRUSTING }, () => {

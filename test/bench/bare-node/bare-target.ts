@@ -14,7 +14,10 @@ export async function openBare({
 }): Promise<Target> {
   const { requests, readReplies } = CODECS[codec]
   const writer = requests()
-  /** The callbacks that wait for replies: for each sent frame, and for the frame that is being filled. */
+  /**
+   * The callbacks that wait for replies. `sent` has one list for each frame in flight, oldest first.
+   * `waiting` is the list for the frame that has not been sent yet.
+   */
   const sent: Done[][] = []
   let waiting: Done[] = []
   let gone: string | null = null

@@ -34,7 +34,7 @@ class Inbox<Item> {
   }
 }
 
-/** A fake coordinator that sends only what the test tells it to send. */
+/** A fake coordinator for tests of the client. It sends only the packets that the test tells it to send. */
 export class FakeMember {
   readonly connections = new Inbox<FakeConnection>()
   readonly #server: Server
@@ -121,7 +121,7 @@ export class FakeConnection {
     this.#socket.write(bytes)
   }
 
-  /** Sends everything that `write` writes as one chunk. */
+  /** Runs the callback `write`, and sends all packets that it writes to the socket as one chunk. */
   inOnePiece(write: () => void): void {
     this.#socket.cork()
     write()

@@ -35,14 +35,15 @@ test('calls back again and again, each callback once for an event', async () => 
   const { created, childrenChanged, dataChanged } = EVENT_TYPES
   for (const type of [created, dataChanged]) connection.notify(type, '/app/p')
   connection.notify(created, '/app/p/below')
-  connection.notify(childrenChanged, '/app/p') // Apache ZooKeeper omits this for a recursive watch
+  // Apache ZooKeeper would not send this event for a recursive watch.
+  connection.notify(childrenChanged, '/app/p')
   connection.notify(created, '/app/pp')
   await expect
     .poll(() => events)
     .toEqual([
       'created /p',
       'created /p',
-      'created /p', // three callbacks
+      'created /p', // once for each of the three watches
       'data-changed /p',
       'data-changed /p',
       'data-changed /p',
@@ -79,7 +80,9 @@ test('is set again at the next member, until it is stopped', async () => {
   two.destroy()
   const three = await member.accept()
   const later = client.sync('/')
-  const { xid: last } = await three.next('sync') // no watch is left to register again
+  // All watches were removed, so the client registers none on the new connection. Its first request is the
+  // sync.
+  const { xid: last } = await three.next('sync')
   three.reply(last, 9, { type: 'sync', path: '/app' })
   await later
   expect(events).toHaveLength(1)

@@ -11,10 +11,13 @@ import { asKey, asMillis, asRequestId, asSeq, asServerId } from '../../../protoc
 import { slotOf } from '../../../protocol/slots.ts'
 
 export type Sent = { readonly to: string; readonly message: ClientMessage }
-/** `Omit` for each member of a union. */
+/** Removes the field `nowMs` from each type in a union. */
 type Timeless<Union> = Union extends unknown ? Omit<Union, 'nowMs'> : never
 
-/** Steps one client's core by hand: no clock, no network, no rng. */
+/**
+ * Runs the state machine of one client without a real clock, network or random numbers. The test feeds it
+ * events, and inspects the messages that it sends.
+ */
 export class Driver implements ClientOutbox {
   readonly state: ClientState
   nowMs = 1_000
@@ -219,7 +222,10 @@ export class Driver implements ClientOutbox {
   }
 }
 
-/** Session, number and watermark of a write that was sent. */
+/**
+ * Returns `[session, requestNumber, answeredBelow]` of a sent write, by which a server recognizes a retry.
+ * Returns null for any other message, and for a write without a session.
+ */
 export function identityOf({ message }: Sent): [number, number, number] | null {
   if (message.type !== 'write' || message.identity === null) return null
   const { session, requestNumber, answeredBelow } = message.identity

@@ -29,7 +29,8 @@ describe('exactly-once sessions', () => {
   })
 
   test('answeredBelow is the lowest unanswered number', () => {
-    const driver = Driver.inSession(map) // request number 1 is already used
+    // The setup has already used request number 1, so the next writes get 2, 3 and 4.
+    const driver = Driver.inSession(map)
     for (let i = 0; i < 3; i++) driver.put()
     const [second, third, fourth] = driver.take()
     const answer = (sent: typeof second) =>

@@ -81,7 +81,10 @@ function balance(world: World, servingMin: number): string[] {
   return layouts
 }
 
-/** Counts a role for each server, and returns the difference between the highest and the lowest count. */
+/**
+ * Measures how unevenly a role, such as head, is spread over the servers. `pick` returns the servers that
+ * have the role in one chain. The result is the highest count of any server minus the lowest.
+ */
 function gap(world: World, pick: (config: ChainConfig) => readonly (string | undefined)[]): number {
   const all = configsOf(world).flatMap(pick)
   const counts = world.servers.map(({ id }) => all.filter((server) => server === id).length)

@@ -10,7 +10,10 @@ import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { C0, config, next, report, server, three, type ViewSketch, view } from './sketch.ts'
 
-/** Returns the plan after the quiet time, in which no further server has registered. */
+/**
+ * Returns the plan that creates the chains. The planner first waits two seconds for more servers to register,
+ * so this calls it before and after that wait.
+ */
 function laid(sketch: ViewSketch) {
   const state = newPlannerState()
   expect(plan(view(sketch), state).proposals).toEqual([])
@@ -25,9 +28,10 @@ describe('creation', () => {
     const withB = [...inA, server('n4', { zone: 'b' })]
     expect(next({ servers: withB, nowMs: 101_900 }, state)).toMatch(/^nothing/)
     const all = [...withB, server('n5', { zone: 'c' })]
-    // All three zones are present, so the planner does not wait any longer.
+    // Servers of all three zones have registered, so the planner creates the chain without waiting for more.
     expect(next({ servers: all, nowMs: 103_800 }, state)).toBe('create: n1 n4 n5')
-    // If a third zone never appears, the planner stops waiting after the quiet time.
+    // If no server of a third zone appears, the planner waits only until no new server has registered for
+    // `quietMs`.
     expect(next({ servers: withB, nowMs: 103_899 }, newPlannerState())).toMatch(/^nothing/)
     expect(laid({ servers: withB }).proposals[0]?.config.members.map((m) => m.server)).toContain('n4')
   })
@@ -181,7 +185,8 @@ describe('members that are gone', () => {
     expect(next({ servers, chain, silent: ['n2', 'n3'] }, state)).toMatch(
       /^nothing: c0 misses n1; it goes on without once the manager has heard from n2, n3/,
     )
-    // Their sessions expire, too. Any of the three may bring the chain back, even the first one that died.
+    // The sessions of n2 and n3 expire, too. Now any of the three servers may restart the chain, even n1,
+    // which died first.
     const alone = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
     expect(next({ servers: alone, chain, nowMs: 101_000 }, state)).toBe('return: n1@2')
     expect(next({ servers, chain, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')

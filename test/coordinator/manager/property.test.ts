@@ -9,7 +9,10 @@ import { type Chain, type Server, World } from './world.ts'
 const SEEDS = process.env['CATENARY_TEST_LONG'] === undefined ? 200 : 500
 const STEPS = 500
 
-/** Checks a manager's write against the real state of the world, not against the manager's view. */
+/**
+ * Checks a configuration that a chain manager writes. The check uses the true state of the simulated servers,
+ * and not the manager's view, which may be stale.
+ */
 function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs: number): void {
   const { config: after, step } = proposal
   const before = chain.config

@@ -1,4 +1,7 @@
-/** Short notations for what the planner sees, and for what it decides. */
+/**
+ * Short notations for tests of the chain manager's planner: for the cluster state that it gets, and for the
+ * configuration that it proposes.
+ */
 import { expect } from 'vitest'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { type ChainView, type ManagerView, newPlannerState } from '../../../coordinator/manager/view.ts'

@@ -33,7 +33,10 @@ export interface Server {
   up: boolean
   /** The incarnation of the running process, or of the last process if the server is down. */
   incarnation: number
-  /** The incarnation whose ephemeral znode exists. */
+  /**
+   * The incarnation (run of the process) that is registered at the coordinators with an ephemeral znode, or
+   * null if none is.
+   */
   registered: number | null
   draining: boolean
   /** The durable state, which only a wipe destroys. `last` counts the committed writes on this disk. */
@@ -49,18 +52,24 @@ export interface Chain {
   readonly history: ChainConfig[]
   readonly reports: Map<ServerId, ReplicaReport>
   /**
-   * Keys are `server/incarnation/epoch`. The sets record which replicas got a handoff, and which stopped
-   * answering.
+   * `handoffs` has the replicas that have received their predecessor's entries, and so may begin to serve.
+   * `silences` has those that have stopped answering. An element is `server/incarnation/epoch`.
    */
   readonly handoffs: Set<string>
   readonly silences: Set<string>
   committed: number
   reset: ResetOrder | null
-  /** Commits of older epochs no longer count: an operator has given them up. */
+  /**
+   * The epoch in which an operator last reset the chain. A reset accepts data loss, so writes that were
+   * committed in older epochs may be missing.
+   */
   resetEpoch: number
 }
 
-/** A manager in the middle of its round. Other events can happen between any two stages of a round. */
+/**
+ * A chain manager in the middle of a round, in which it reads the state, plans, and writes. Other events can
+ * happen between any two of these stages.
+ */
 interface Manager {
   state: PlannerState
   electedAtMs: number
@@ -79,8 +88,8 @@ export interface WorldOptions {
 const SESSION_MS = 6_000
 
 /**
- * A small simulated world around the planner: the real state, what each manager has seen of it, and simple
- * replicas.
+ * A small simulated cluster for tests of the chain manager's planner. It holds the true state, each manager's
+ * possibly stale view of it, and simplified replicas.
  */
 export class World {
   readonly options: WorldOptions
@@ -90,9 +99,12 @@ export class World {
   /** Number of members that each chain should have now. */
   wanted: number
   chainCount: number
-  /** Orders to move heads. */
+  /** An operator's orders to change heads: for each chain, the server that should become its head. */
   readonly heads = new Map<ChainId, ServerId>()
-  /** Whether there is an order to balance, and whether the manager balances by itself. */
+  /**
+   * `balance`: an operator has ordered the chains to be balanced over the servers. `autoBalance`: the manager
+   * balances them without an order.
+   */
   balance = false
   autoBalance = false
   /** The size of each chain in bytes, as every server reports it. */
@@ -178,7 +190,10 @@ export class World {
     if (member) server.disk.set(chainId, { epoch: config.epoch, last: held?.last ?? 0 })
   }
 
-  /** Lets a replica send the report that its current configuration requires. */
+  /**
+   * Lets a server's replica of this chain react to its current configuration, and report its state to the
+   * chain manager.
+   */
   act(server: Server, chainId: ChainId): void {
     const chain = this.chains.get(chainId)
     const replica = server.replicas.get(chainId)
@@ -223,7 +238,10 @@ export class World {
       ?.reports.set(server.id, { server: server.id, incarnation, epoch, state, suspects })
   }
 
-  /** Returns the number of writes that a replica has, if it runs, answers and is in exactly this epoch. */
+  /**
+   * Returns the number of writes on a replica's disk. Returns undefined unless the replica is running,
+   * answers requests, and is in the epoch of `config`.
+   */
   #obeying(id: ServerId, incarnation: Incarnation, config: ChainConfig): number | undefined {
     const server = this.server(id)
     const replica =
@@ -322,7 +340,10 @@ export class World {
     manager.stage = (manager.stage + 1) % 5
   }
 
-  /** Reads the chains. With configurations of an earlier stage, it only reads their reports again. */
+  /**
+   * Reads each chain's configuration and reports, as a manager does. If `earlier` is given, its
+   * configurations are kept, and only the reports are read again.
+   */
   #chainViews(earlier: ReadonlyMap<ChainId, ChainView> | null): Map<ChainId, ChainView> {
     const views = new Map<ChainId, ChainView>()
     for (const [id, chain] of this.chains) {
@@ -435,7 +456,10 @@ export class World {
   }
 }
 
-/** Checks that a manager misses nothing if it sleeps until the tree changes, however long that takes. */
+/**
+ * Checks that an idle manager may sleep until a znode changes: with the same view, the planner must have
+ * nothing to do however much time passes.
+ */
 function checkRest(view: ManagerView, state: PlannerState): void {
   const memory = { ...state, suspicions: new Map(), backoffs: new Map(), demotions: new Map(state.demotions) }
   const later = plan({ ...view, nowMs: asMillis(view.nowMs + LONG_MS) }, memory)

@@ -171,7 +171,10 @@ export class Cluster {
     throw new Error(`no progress in ${ticksMax} ticks: ${this.describe()}`)
   }
 
-  /** Delivers and flushes until no message is in flight. Without a tick, the messages must come to an end. */
+  /**
+   * Delivers messages and syncs disks until nothing is pending. No time passes meanwhile, so the members must
+   * eventually stop sending.
+   */
   #settle(): void {
     for (let n = 0; n < 5000; n += 1) {
       if (this.#network.length > 0) this.#deliver()
@@ -323,8 +326,8 @@ export class Cluster {
     const meta: SnapshotMeta = { lastIndex: applied, lastTerm: term }
     const membership = membershipAt(member.raft.memberships, applied)
     const bytes = writeSnapshot({ index: applied, digest, membership })
-    // The snapshot may be on disk before the entries that it covers. The old log is deleted in order with the
-    // writes.
+    // Sometimes keep the old log on disk after the snapshot is stored. It is always kept while writes are
+    // pending: the snapshot may reach the disk before them, but the deletion of the log must come after them.
     const keepsLog = hasPending(node) || this.#rng.chance(0.5)
     this.#perform(node, member.compact({ meta, bytes }, { keepsLog }))
   }
@@ -406,7 +409,10 @@ export class Cluster {
     node.digest = digest
   }
 
-  /** The observer trusts what the cores report as durable. This check looks at the disks themselves. */
+  /**
+   * Checks that a committed entry is on the simulated disks of a majority. The simulator's observer cannot do
+   * this, because it trusts what the members report as durable.
+   */
   #onCommitted(entry: LogEntry, who: string): void {
     const voters = this.nodes.find(({ id }) => id === who)?.raft?.voters ?? []
     const disks = this.nodes.filter(({ id }) => voters.includes(id)).map(({ member }) => member.disk)

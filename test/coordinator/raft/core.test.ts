@@ -102,7 +102,8 @@ describe('the log', () => {
   })
 
   test('bytes are counted through appends, truncations and compactions', () => {
-    const log = new RaftLog(EMPTY_SNAPSHOT, logOf(1, 1, 1, 1, 1, 1)) // four bytes each
+    // six entries with commands of four bytes each
+    const log = new RaftLog(EMPTY_SNAPSHOT, logOf(1, 1, 1, 1, 1, 1))
     log.truncateFrom(asLogIndex(6))
     log.compact(asLogIndex(2), { lastIndex: asLogIndex(2), lastTerm: asTerm(1) })
     log.append([{ term: asTerm(2), index: asLogIndex(6), command: new Uint8Array(10) }])

@@ -21,7 +21,7 @@ function matched(leader: Member, from: MemberId): Effects {
   return leader.receive(from, { type: 'append-reply', term, round: 1, outcome })
 }
 
-/** `a` leads b and c, and its first entry is committed. */
+/** Returns the member `a` as the leader of `b` and `c`, with the first entry of its term committed. */
 function settledLeader(): Member {
   const leader = new Member()
   elect(leader)
@@ -36,7 +36,8 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(leader.raft.voters).toEqual([A, B, C, D])
     expect(effects.sent('append-entries', D)).toHaveLength(1)
     leader.durable()
-    expect(matched(leader, B).committed).toEqual([]) // two of four
+    // Only two of the four voters have the entry, which is no majority.
+    expect(matched(leader, B).committed).toEqual([])
     expect(matched(leader, D).committed).toEqual([2])
   })
 
@@ -60,8 +61,8 @@ describe('a change of membership (Raft thesis §4.1)', () => {
   })
 
   test('a leader first commits an entry of its own term: else two changes, each unseen by the other, could both be committed', () => {
-    // S1 led term 1 and appended an entry that adds d. No other member has that entry. S2 (`a` here) was then
-    // elected.
+    // Suppose that the former leader appended an entry that adds `d`, and no other member received it. Then
+    // `a` is elected, and does not know of that change.
     const leader = new Member()
     elect(leader)
     expect(refused(change(leader, voter(A), voter(B)))).toEqual(['change-pending'])
@@ -78,12 +79,13 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     const command = encodeMembership([A, B, C, D, E].map(voter))
     const addition = { term: asTerm(1), index: asLogIndex(2), command }
     const a = new Member({ voters: four, disk: diskOf(1, [1], addition) })
-    // 2. c and d elect `b` in term 2, and b is asked to remove `a`. Without the rule, b and c (two of three)
-    //    would commit the removal.
+    // 2. c and d elect `b` in term 2, and b is asked to remove `a`. It must refuse until it has committed an
+    //    entry of its own term. Otherwise b and c, two of the three remaining members, could commit the
+    //    removal.
     const b = new Member({ self: 'b', voters: four, disk: diskOf(1, [1]) })
     elect(b)
     expect(refused(change(b, voter(B), voter(C), voter(D)))).toEqual(['change-pending'])
-    // 3. With the rule, three of the four members must first have b's first entry, and d is one of them.
+    // 3. So three of the four members must first store the first entry of b's term, and d is one of them.
     const d = new Member({ self: 'd', voters: four, disk: diskOf(1, [1]) })
     const { term, log } = b.raft
     d.receive(B, {

@@ -34,7 +34,8 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     const asked = read(leader, 7)
     expect(asked.sent('append-entries').map(({ message }) => message.round)).toEqual([2, 2])
     expect(asked.of('read-ready')).toEqual([])
-    expect(answerRound(leader, B, 1).of('read-ready')).toEqual([]) // this answers an earlier round
+    // A reply to an earlier round of heartbeats does not confirm this read.
+    expect(answerRound(leader, B, 1).of('read-ready')).toEqual([])
     expect(answerRound(leader, B, 2).of('read-ready')).toEqual([{ type: 'read-ready', id: 7, index: 1 }])
   })
 
@@ -106,7 +107,8 @@ describe('ReadIndex at a follower', () => {
     const member = new Member(pending)
     follow(member, 1, 1)
     const [request] = read(member, 1).sent('read-index-request', B)
-    expect(read(member, 2).sent('read-index-request')).toEqual([]) // this read shares the next request
+    // A request to the leader is already in flight, so this read waits for the next one.
+    expect(read(member, 2).sent('read-index-request')).toEqual([])
     if (request === undefined) throw new Error('not asked')
     const { incarnation, batch, term } = request.message
     const reply = { type: 'read-index-reply', term, incarnation, batch, index: asLogIndex(3) } as const
@@ -118,7 +120,8 @@ describe('ReadIndex at a follower', () => {
     })
     const reached = follow(member, 1, 3)
     expect(reached.committed).toEqual([2, 3])
-    expect(reached.all.at(-1)).toEqual({ type: 'read-ready', id: 1, index: 3 }) // after the commit
+    // The read becomes ready last, after the entries are reported as committed.
+    expect(reached.all.at(-1)).toEqual({ type: 'read-ready', id: 1, index: 3 })
     expect(member.receive(B, reply).of('read-ready')).toEqual([]) // a duplicate reply
   })
 

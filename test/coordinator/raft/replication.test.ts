@@ -166,7 +166,8 @@ describe('commit (Raft §5.4.2)', () => {
     expect(s1.raft.term).toBe(4)
     expect(matched(s1, B, 2).committed).toEqual([])
     expect(matched(s1, C, 2).committed).toEqual([])
-    // (d) of the figure: S5, whose last entry is of term 3, may still win those voters and overwrite it.
+    // Case (d) of the Raft paper's Figure 8: S5, whose last entry is of term 3, may still get these votes and
+    // overwrite the entry of term 2.
     const voter = new Member({ self: 'b', voters, disk: diskOf(4, [1, 2]) })
     const request = {
       type: 'vote-request',
@@ -176,7 +177,8 @@ describe('commit (Raft §5.4.2)', () => {
       transfer: false,
     } as const
     expect(voter.receive(asMemberId('e'), request).sent('vote-reply')[0]?.message.granted).toBe(true)
-    // (e): once the entry of term 4 is on a majority, everything before it is committed with it.
+    // Case (e) of the Raft paper's Figure 8: once the entry of term 4 is on a majority, all entries before it
+    // are committed with it.
     matched(s1, B, 3)
     expect(matched(s1, C, 3).committed).toEqual([1, 2, 3])
   })

@@ -91,7 +91,7 @@ describe('the first check that fails decides', () => {
     ['NoNode', setAcl('/missing', OPEN)],
     ['NoAuth', setAcl('/locked', OPEN, 9)],
     ['BadVersion', setAcl('/open', OPEN, 9)],
-    // check checks, in order: path, node, READ, version
+    // The operation `check` validates, in this order: path, node, READ permission, version.
     ['BadArguments', check('/missing//a')],
     ['NoNode', check('/missing')],
     ['NoAuth', check('/locked', 9)],

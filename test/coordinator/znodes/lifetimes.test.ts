@@ -107,7 +107,7 @@ describe('quotas', () => {
     expect(write(createText('/app/a', 'abc')).err).toBe(0)
     expect(write(createText('/app/b', 'abcde')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', 'abcdefg')).err).toBe(0)
-    // Checked before the version.
+    // The version 77 is wrong too, but the quota is checked first.
     expect(write(setData('/app/a', 'abcdefgh', 77)).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(createText('/app/b', '')).err).toBe(0)
     expect(write(createText('/app/c', '')).err).toBe(ZK_ERRORS.QuotaExceeded)

@@ -7,7 +7,10 @@ const CONNECTIONS = [1, 2]
 
 type Step =
   | { readonly type: 'write' | 'read'; readonly member: number; readonly connection: number }
-  /** The first or the last forwarded command in flight is committed, lost, or committed twice. */
+  /**
+   * Decides the fate of a command that a coordinator has forwarded to the leader: it is committed, lost, or
+   * committed twice. `last` picks the newest command in flight instead of the oldest.
+   */
   | { readonly type: 'commit' | 'lose' | 'twice'; readonly member: number; readonly last: boolean }
   | { readonly type: 'apply'; readonly member: number }
 
@@ -22,7 +25,10 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ type: fc.constant('apply'), member }),
 ) as fc.Arbitrary<Step>
 
-/** Two members with two sessions each; every client appends to a directory of its own and lists it. */
+/**
+ * Two coordinators with two client sessions each. Every client creates znodes under a parent of its own, and
+ * lists them.
+ */
 class World {
   readonly log: Log = []
   readonly members = [new MemberDriver(this.log, 1), new MemberDriver(this.log, 2)]

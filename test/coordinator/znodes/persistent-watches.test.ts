@@ -85,7 +85,8 @@ describe('watches that stay', () => {
   })
 
   test('the bounds hold for them, in bytes, too', () => {
-    // It needs an entry in two tables.
+    // A persistent watch counts as two watches, one for data and one for children. So it exceeds a limit of
+    // one.
     expect(new WatchTable(1).addPersistent('persistent', '/a', 1)).toBe(false)
     const watches = new WatchTable(100, 10)
     expect(watches.addPersistent('recursive', '/12345', 1)).toBe(true)

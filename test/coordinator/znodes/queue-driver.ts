@@ -14,15 +14,15 @@ const EVENTS = ['', 'created', 'deleted', 'data-changed', 'children-changed']
 export type Log = Command[]
 
 /**
- * Drives one member without sockets. It returns the effects as text, and keeps forwarded commands for the
- * test to commit.
+ * Runs the request queue of one coordinator without sockets. It returns the effects as text. Commands for the
+ * leader are kept until the test commits them.
  */
 export class MemberDriver {
   readonly tree = newTree()
   readonly queue: RequestQueue
   readonly #log: Log
   #effects: string[] = []
-  /** Forwarded and not yet put into the log. */
+  /** Commands that this coordinator has forwarded to the leader, and that are not in the log yet. */
   forwarded: Command[] = []
   readonly replies: { connection: number; xid: number; err: number; response: Response | null }[] = []
 
@@ -67,7 +67,7 @@ export class MemberDriver {
     return this.do({ type: 'request', connection, xid, request, bytes })
   }
 
-  /** Puts all that was forwarded into the log. */
+  /** Commits all forwarded commands by appending them to the log. */
   commit(): void {
     this.#log.push(...this.forwarded.splice(0))
   }

@@ -51,7 +51,8 @@ test('time that the leader stood still is not counted, and no session starts ane
   clock.stoodStill(2_000, 30_000)
   expect(clock.expired(42_000)).toEqual([])
   expect(clock.expired(42_001)).toEqual([1n])
-  expect(clock.expired(70_000)).toEqual([]) // the last contact is never moved into the future
+  // Session 2 opened only 1 s before the stall of 2 s ended, so its deadline is extended by 1 s only.
+  expect(clock.expired(70_000)).toEqual([])
   expect(clock.expired(70_001)).toEqual([2n])
 })
 

@@ -40,9 +40,15 @@ const step = fc.record({
   ),
   /** Picks one of the existing sessions. */
   session: fc.nat(5),
-  /** 0 sends as the session's real owner. Other values send as a wrong owner. */
+  /**
+   * 0 sends the command from the connection that owns the session. Other values send it from a wrong
+   * connection.
+   */
   wrongOwner: fc.constantFrom(0, 0, 0, 0, 0, 1, 2),
-  /** The offset from the correct order number. 0 means no mistake. */
+  /**
+   * The writes of a connection are numbered 1, 2, 3 and so on. This offset is added to the correct number, so
+   * 0 means no mistake.
+   */
   slip: fc.constantFrom(0, 0, 0, 0, 0, 0, -1, 1),
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
@@ -78,7 +84,8 @@ describe('one log, one tree', () => {
         let other = newTree()
         for (const [i, next] of steps.entries()) {
           if (i === cut) other = restoreTree(snapshotTree(other))
-          // One member applies what it proposed, the other what it read from the log.
+          // `direct` applies the command as it was built. `other` applies it after encoding and decoding, as
+          // if it came from the log. Both trees must behave the same.
           const command = commandOf(direct, next)
           const decoded = decodeCommand(encodeCommand(command))
           expect(decoded).toEqual(command)

@@ -21,7 +21,10 @@ export const check = (path: string, version = -1) => ({ type: 'check', path, ver
 export const multi = (...ops: Extract<WriteRequest, { type: 'multi' }>['ops']) =>
   ({ type: 'multi', ops }) as const
 
-/** Feeds entries to a tree as the log would, numbering the writes of each owner. */
+/**
+ * Applies commands to a znode tree, as if they were committed log entries. It numbers the writes of each
+ * connection, as a coordinator would.
+ */
 export class TreeDriver {
   tree: ZnodeTree = newTree()
   #timeWallMs = 1_700_000_000_000

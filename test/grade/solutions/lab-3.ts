@@ -36,7 +36,10 @@ class Replica implements StudentReplica {
   readonly #mutant: Mutant
   #entries: Entry[] = []
   #config: Config = { epoch: 0, members: [], joining: null }
-  /** Whether the predecessor has handed over everything in this epoch. */
+  /**
+   * Whether this replica has received all entries of its predecessor since the current configuration (epoch)
+   * began.
+   */
   #ready = false
   /** Messages from members that learned of a new epoch before this replica did. */
   #early: { readonly from: string; readonly message: Message }[] = []

@@ -56,7 +56,10 @@ const text = fc.string({ unit: 'grapheme', maxLength: 80 })
 const chain = fc.nat(40).map((n) => asChainId(`c${n}`))
 const server = fc.nat(40).map((n) => asServerId(`n${n}`))
 const bytes = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ minLength: 200, maxLength: 400 }))
-/** Keys with every byte value, and with lengths near those at which the codec switches its method. */
+/**
+ * Generates keys that may contain any byte. They are short, about 64 bytes or about 256 bytes long, because
+ * the codec handles keys differently depending on their length.
+ */
 const key = fc
   .oneof(
     fc.uint8Array({ maxLength: 20 }),

@@ -10,9 +10,12 @@ export const NOT_GENERATED: Readonly<Record<string, string>> = {
   'they are refused': 'blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop function fcall fcall_ro',
 }
 
-/** One request with its two replies. */
+/** One request, with our reply and the reply of real Redis. */
 export interface Answered {
-  /** The command, also if a script has called it. */
+  /**
+   * The command and its arguments. If it was sent inside a script, this is the inner command and not the
+   * EVAL.
+   */
   readonly request: readonly string[]
   readonly ours: string
   readonly theirs: string

@@ -17,9 +17,15 @@ const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   V: [['a', 'hello', '', '\xff\x00', '1.5', 'x'.repeat(70)], SMALL, EDGES],
   /** An integer. */
   I: [SMALL, SMALL, SMALL, SMALL, EDGES, EDGES, EDGES, EDGES, NO_INTEGERS],
-  /** A count of random members that selects all members, or none. */
+  /**
+   * The count argument of a command that returns random members. It selects all members or none, so that both
+   * servers return the same members.
+   */
   A: [['0', '100', 'x'], POSITIVE],
-  /** An offset that creates no long value: it is either small, or beyond what Redis allows. */
+  /**
+   * An offset into a string. It is either small, or so large that Redis refuses it, so that no huge value is
+   * created.
+   */
   O: [SMALL, SMALL, ['4294967296', '4294967297', '9007199254740992', '18446744073709551616', 'x']],
   /** A time to live that expires at once, or outlasts the test. */
   T: [['0', '-1', '1000000', 'x'], EDGES],
@@ -73,7 +79,7 @@ const FORMS: Readonly<Record<string, string>> = {
     COPY K K ?REPLACE; EXPIRE|PEXPIRE K T ?NX|XX; EXPIREAT|PEXPIREAT K W ?NX|XX|GT|LT; OBJECT REFCOUNT {t}none
     MEMORY USAGE {t}none ?SAMPLES,I; DUMP {t}none; RESTORE|RESTORE-ASKING K T PAYLOAD ?REPLACE ?IDLETIME,I|FREQ,I
     PING ?V; ECHO V; PUBLISH|SPUBLISH {t}channel V`,
-  /** These run neither in a transaction nor in a script. */
+  /** Commands that are only sent directly, never inside a transaction or a script. */
   alone: `
     KEYS *|{t}s*|{t}[hl]*; SCAN 0 COUNT A; DBSIZE; WATCH K; UNWATCH; DISCARD; WAIT 0 I; SCRIPT EXISTS V
     EVALSHA|EVALSHA_RO ${'0'.repeat(40)} I; EVAL|EVAL_RO return#KEYS I ?K; PUBSUB NUMSUB V; CLIENT SETNAME V; CLIENT GETNAME`,

@@ -35,7 +35,10 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** Requests that are sent together, and the commands that the last reply answers. */
+/**
+ * One step of a round. `sent` has the requests as they are sent, such as MULTI, some commands and EXEC.
+ * `commands` has the commands whose results are in the last reply.
+ */
 interface Step {
   readonly sent: readonly (readonly string[])[]
   readonly commands: readonly (readonly string[])[]
@@ -97,7 +100,10 @@ function areSame({ request: [name = ''], ours, theirs }: Answered): boolean {
   return ours === theirs
 }
 
-/** Runs one round. After a difference the two states may differ, so only the first one counts. */
+/**
+ * Sends the requests of one seed to both servers, and returns the first pair of replies that differ. Later
+ * differences are ignored, because the servers' data may differ from then on.
+ */
 async function firstDifference(wires: readonly RedisWire[], seed: number): Promise<Answered | null> {
   const rng = new Rng(seed)
   await Promise.all(wires.map((wire) => wire.ask('HELLO', seed % 2 === 0 ? '2' : '3')))

@@ -358,7 +358,8 @@ test('collections come back as they were, in a cluster with other data, other se
     await client.script("redis.call('ZADD', KEYS[1], '-inf', 'least')", { keys: ['z'] })
     await client.script("redis.call('SADD', KEYS[1], 'a', 'b', '')", { keys: ['s'] })
     await client.script("for i = 1, 2500 do redis.call('LPUSH', KEYS[1], i) end", { keys: ['l'] })
-    // The fields of this hash are still stored when the backup begins.
+    // Delete a large hash and create it again. Its old fields are removed in the background, so they are
+    // still in the store when the backup begins.
     await fill('dead', 5000, 'old')
     await client.delete('dead')
     await fill('dead', 2, 'new')

@@ -78,8 +78,8 @@ test('who keeps all connections open does not keep out who asks and goes', async
     unready: () => null,
     metrics: async () => ({ contentType: 'text/plain', text: () => new Promise<string>(() => {}) }),
   })
-  // One address may use half of the connections. Here that is this connection, whose answer is slow, and one
-  // more.
+  // One address may use half of the listener's connections, which is two here. This request takes one of
+  // them, because its answer never finishes.
   const busy = connect(small.port, '127.0.0.1')
   busy.write('GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n')
   const idle: Socket[] = []

@@ -109,7 +109,8 @@ test('the Redis listener; a user who is removed loses his connection', async () 
       lazyConnect: true,
       enableReadyCheck: false,
     })
-    client.on('error', () => {}) // the calls fail with the same error
+    // Ignore error events, because the commands are rejected with the same error.
+    client.on('error', () => {})
     await client.connect()
     return client
   }
@@ -117,7 +118,7 @@ test('the Redis listener; a user who is removed loses his connection', async () 
   expect(await ann.call('acl', 'whoami')).toBe('ann')
   await ann.set('users/2', 'x')
   await expect(ann.set('stock/2', 'x')).rejects.toThrow(/NOPERM/)
-  await expect(redis(EVE)).rejects.toThrow() // NOAUTH, in answer to HELLO
+  await expect(redis(EVE)).rejects.toThrow() // The server answers the client's HELLO with the error NOAUTH.
   const ended = new Promise((resolve) => ann.once('end', resolve))
   await operator.delete('/catenary/users/ann')
   await ended

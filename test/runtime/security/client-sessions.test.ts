@@ -106,7 +106,10 @@ class Intruder {
     })
   }
 
-  /** Tries every possible session, with the numbers of answered requests and of later ones. */
+  /**
+   * Sends writes under every possible session id, each with the request numbers 1 to 4. Some of these numbers
+   * were already answered, and some are new. Returns the distinct answers.
+   */
   async tryAll(): Promise<string[]> {
     const heard = new Set<string>()
     const last = replicaIn(solo.server, CHAIN)?.log.last ?? 0

@@ -70,7 +70,8 @@ describe('logins in plain words', () => {
     )
     warnings.length = 0
     expect(await logins.check(claim('ann', 'right', '10.0.0.2'))).toBe(ANN)
-    expect(warnings.length).toBeLessThan(10) // one warning for each guess that was checked first
+    // Each wrong guess logs a warning, so fewer than ten guesses were checked before the right password.
+    expect(warnings.length).toBeLessThan(10)
     const results = await Promise.all(guesses)
     expect(results.every((result) => result === 'refused')).toBe(true)
     // From now on, addresses with a wrong guess are checked last, even if they arrive first.

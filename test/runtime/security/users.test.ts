@@ -101,7 +101,8 @@ describe('users change in the hands of who holds them', () => {
     }
     const owner = ownerAfter(first)
     expect(ownerAfter(JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))).toBe(owner)
-    const again = await json('one', 'read:a/') // removed, and added with the same password
+    // The user is removed, and then added again with the same password.
+    const again = await json('one', 'read:a/')
     expect(ownerAfter(again)).not.toBe(owner)
     expect(ownerAfter(first, again)).toBe(ownerAfter(again))
   })

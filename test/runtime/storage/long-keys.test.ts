@@ -65,7 +65,8 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
     const from = { at: asMillis(7), key: asKey(middle) }
     expect(rowsReadBy(() => store.expired(asMillis(7), 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(4)
 
-    // A scan of other keys must also skip the deletions of these keys.
+    // Delete all long keys. A scan with another prefix must still read only a few rows, and not walk through
+    // these deletions.
     write(store, keys, null)
     expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
     await store.flush()

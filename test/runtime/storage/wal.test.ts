@@ -262,7 +262,8 @@ describe('durability', () => {
       await new Promise((resolve) => setImmediate(resolve))
       wal.appendHint(2, bytes('written alone'))
       wal.writeHints()
-      // The hint is written at once, or after the background thread has zero-filled the file.
+      // Poll for the second write. It happens at once, or only after the background thread has extended the
+      // file with zeros. A hint record causes no sync.
       await expect.poll(() => [writes.mock.calls.length, syncs.mock.calls.length]).toEqual([2, 1])
       await wal.close()
       expect(start().records.map(({ payload }) => text(payload))).toEqual([
@@ -332,7 +333,10 @@ describe('a torn tail', () => {
 })
 
 describe('zeros behind the records', () => {
-  /** The zeros are written in the background, so a flush does not wait for them. */
+  /**
+   * Waits until the log has reserved space by extending this segment file with zeros. That happens in the
+   * background, so a flush does not wait for it.
+   */
   const untilReserved = (number: number) =>
     expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(110_000)
 

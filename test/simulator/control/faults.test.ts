@@ -58,8 +58,8 @@ class FaultyWorld extends ControlWorld {
   }
 
   /**
-   * Checks that no manager can consider a server dead while its lease is valid: every newer tree must contain
-   * its registration.
+   * Checks that no chain manager can consider a server dead while the server's lease is valid. For that, each
+   * coordinator that has applied the server's registration must still have its znode.
    */
   #checkLease({ id, incarnation, hasLease }: PretendServer): void {
     const member = `${id} ${incarnation}`
