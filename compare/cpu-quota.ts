@@ -7,7 +7,11 @@ import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import { textOf } from './process-cpu.ts'
 
-/** This is the kernel's default. With a shorter period, a small share would be spent on filling caches. */
+/**
+ * The period in which the kernel enforces a CPU quota. 100 ms is its default. With a shorter period, a
+ * process with a small quota would run in bursts so short that it would spend them on refilling the CPU
+ * caches.
+ */
 const PERIOD_US = 100_000
 /** The smallest quota that the kernel accepts. */
 const QUOTA_US_MIN = 1000

@@ -13,7 +13,10 @@ const AROUND_A_POINT_MS = 150
 /** Records per second, and bytes per second, while a store is filled. */
 const LOADED_PER_SECOND = 15_000
 const LOADED_BYTES_PER_SECOND = 30_000_000
-/** The usual duration of a warm-up. The measurement that follows takes at least as long. */
+/**
+ * The usual duration of a warm-up. The estimate assumes that the measurement after a warm-up takes at least
+ * as long as the warm-up.
+ */
 const WARMING_MS = 4500
 
 export function planMs(plan: Plan): number {

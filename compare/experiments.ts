@@ -1,11 +1,13 @@
-/** The measurements of each experiment, as data. */
+/**
+ * Lists what each experiment measures: the workloads, the number of operations in flight, and the durations.
+ */
 import type { Loop, WorkloadSpec } from './load/task.ts'
 import type { Experiment, PlanOptions } from './results.ts'
 import type { SystemShape } from './system.ts'
 import type { Condition, PlannedPoint, Visit } from './visit.ts'
 import { DEEP, mix, RECORDS, WRITES_MEANWHILE, YCSB_LETTERS, ycsb } from './workloads.ts'
 
-/** The fields in which a point differs from the defaults. */
+/** The settings of one measurement (a point) that differ from the defaults in `pointsOf`. */
 type Shape = Pick<PlannedPoint, 'workload'> &
   Partial<Pick<PlannedPoint, 'loop' | 'x' | 'variants' | 'beside' | 'quotaPercent'>> & {
     readonly outstanding?: number
@@ -18,7 +20,10 @@ const closed = (outstanding: number): Loop => ({ type: 'closed', outstanding })
 const named = (workload: WorkloadSpec, name: string): WorkloadSpec => ({ ...workload, name })
 
 const VALUE_SIZES = [16, 100, 1000, 10_000, 100_000, 1_000_000]
-/** About 32 MB in all, so that large values fill neither the disk nor the memory of a small machine. */
+/**
+ * The number of records for values of this size. They add up to at most about 32 MB, so that large values
+ * fill neither the disk nor the memory of a small machine.
+ */
 const recordsOfSize = (bytes: number) => Math.max(20, Math.min(RECORDS, Math.floor(32_000_000 / bytes)))
 
 /** The experiments that run on three replicas with the system's normal durability setting. */
@@ -44,8 +49,8 @@ const AT_HOME: Experiments = {
       return { workload: named(workload, `${readPercent} % reads of one key`) }
     }),
   /**
-   * A hundred keys that are written without a pause: nearly every read meets a version that is not committed
-   * yet. The same reads without writes come first.
+   * Reads a hundred keys that a second load overwrites all the time, so nearly every read finds a dirty
+   * version. For comparison, the same reads are first measured without the writes.
    */
   'reads-under-writes': ({ valueBytes, outstanding }) => {
     const shape = { valueBytes, keys: { type: 'hot', keys: 100 } } as const
@@ -76,8 +81,9 @@ export function pointsAtHome(experiments: Iterable<Experiment>, options: PlanOpt
 }
 
 /**
- * Plans the points for a weaker durability setting. Durability affects only writes, so read-only loads are
- * left out. Mixed loads run only for `relaxed`, which is the best setting that some other systems have.
+ * Plans the measurements for a durability setting that is weaker than the system's normal one. Durability
+ * affects only writes, so read-only loads are left out. Mixes of reads and writes run only for `relaxed`
+ * (periodic disk syncs), because some other systems have no stronger setting.
  */
 export function pointsElsewhere(durability: Visit['durability'], options: PlanOptions): PlannedPoint[] {
   const { valueBytes, outstanding } = options
@@ -107,7 +113,10 @@ function pointsOf(experiment: Experiment, shapes: readonly Shape[], options: Pla
   })
 }
 
-/** True if a system takes part in a restricted experiment: it is listed in `ids`, or the user named it. */
+/**
+ * True if a system takes part in an experiment that is only for the systems in `ids`. A system that the user
+ * named explicitly takes part too.
+ */
 export const isIn = ({ id }: SystemShape, ids: readonly string[], { systems }: PlanOptions): boolean =>
   ids.includes(id) || (systems?.includes(id) ?? false)
 
@@ -158,9 +167,11 @@ function chainLengthPoints(replicas: number, options: PlanOptions): PlannedPoint
 }
 
 /**
- * Each replica has its own client, as in the CRAQ paper. Each replica gets so small a share of a core that
- * seven replicas and their clients together need less than one core. So only the CPU quotas limit the
- * throughput.
+ * Plans the measurements of how read throughput grows with the number of replicas. Each replica has its own
+ * client, as in the CRAQ paper.
+ *
+ * Each replica is limited to 5% of a core. Seven replicas and their clients then need less than one core
+ * together, so the throughput is limited by these quotas and not by the machine.
  */
 function scalingPoints(system: SystemShape, replicas: number, options: PlanOptions): PlannedPoint[] {
   const { valueBytes, outstanding } = options
@@ -178,8 +189,8 @@ function scalingPoints(system: SystemShape, replicas: number, options: PlanOptio
 }
 
 /**
- * Only Catenary is measured with a million keys or more. Loading ten million takes Catenary minutes, and
- * loading one million takes etcd as long.
+ * Plans the measurements with different numbers of keys. Only Catenary gets a million keys or more, because
+ * filling a store takes long: Catenary needs minutes for ten million keys, and etcd for one million.
  */
 function keyCountPoints({ id }: SystemShape, options: PlanOptions): PlannedPoint[] {
   const { valueBytes, long } = options
@@ -193,7 +204,10 @@ function keyCountPoints({ id }: SystemShape, options: PlanOptions): PlannedPoint
   return pointsOf('key-count', shapes, options)
 }
 
-/** The roles to kill, looked up by the system's id or else by its kind. */
+/**
+ * The roles of the processes that the failure experiment kills. The key is a system's id. A system that is
+ * not listed by id uses the entry of its kind: `catenary`, or `peer` for third-party stores.
+ */
 const PARTS_OF: Readonly<Record<string, readonly string[]>> = {
   'catenary-craq': ['head', 'middle', 'tail'],
   'catenary-raft': ['leader', 'follower'],
@@ -203,15 +217,19 @@ const PARTS_OF: Readonly<Record<string, readonly string[]>> = {
 
 const FAULT_TIMES = { warmUpMs: 500, killAtMs: 4000, restartAtMs: 10_000, measureMs: 16_000 }
 /**
- * Systems that need longer times. A cold JVM writes so slowly that its pauses would look like a failure.
- * JetStream's followers take up to ten seconds to elect a leader.
+ * Systems that need longer times in the failure experiment. ZooKeeper needs a longer warm-up, because a JVM
+ * that has just started writes so slowly that it would look like a failure. JetStream needs a longer run,
+ * because it takes up to ten seconds to elect a leader.
  */
 const FAULT_TIMES_OF: Readonly<Record<string, Partial<typeof FAULT_TIMES>>> = {
   zookeeper: { warmUpMs: 12_000 },
   jetstream: { restartAtMs: 16_000, measureMs: 22_000 },
 }
 
-/** Starts a fresh system for each fault if that is cheap, so that one fault does not affect the next. */
+/**
+ * Plans the failure experiment, which kills one process under load. The system is started anew for each kill,
+ * so that one kill does not affect the next. ZooKeeper is the exception, because it is slow to start.
+ */
 function failureVisits(system: SystemShape, options: PlanOptions, plain: Condition): Visit[] {
   const { id, kind } = system
   // Redis alone never promotes a replica, so there is no failover to measure.
@@ -220,8 +238,8 @@ function failureVisits(system: SystemShape, options: PlanOptions, plain: Conditi
   const workload = (readPercent: number, name: string) =>
     named(mix(readPercent, { valueBytes: options.valueBytes }), name)
   const points = (PARTS_OF[id] ?? PARTS_OF[kind] ?? []).flatMap((part) => {
-    // The writes run as a separate load. A mixed load would stall once all its outstanding operations were
-    // writes.
+    // The writes run as a separate load. In a mixed load, blocked writes would soon fill the limit of
+    // operations in flight, and no more reads would be sent.
     const beside = { workload: workload(0, `kill the ${part}${WRITES_MEANWHILE}`), loop: closed(8) }
     const shape = { workload: workload(100, `kill the ${part}`), outstanding: 8, beside }
     const fault = { part, killAtMs, restartAtMs }

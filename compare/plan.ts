@@ -1,6 +1,7 @@
 /**
- * The plan of a comparison, as data. The measurements are interleaved: each round visits every system, so
- * that an hour in which the machine is slow affects all of them.
+ * Plans which measurements a comparison makes, and in which order. The plan consists of rounds, and each
+ * round measures the systems one after another. So if the machine is slow for an hour, all systems are
+ * affected, and not just one.
  */
 import { isIn, pointsAtHome, pointsElsewhere, sweeps } from './experiments.ts'
 import type { LoadTask } from './load/task.ts'
@@ -19,18 +20,21 @@ const QUICK_SYSTEMS = ['catenary-craq', 'catenary-raft', 'etcd', 'zookeeper', 'r
 const REPLICAS = 3
 /** Number of rounds for the main results, which are reported as a median of five. */
 const ROUNDS_OF_MAIN = 5
-/** The systems whose headline experiment counts as a main result. */
+/**
+ * The systems that get the most rounds (`ROUNDS_OF_MAIN`) in `headline`, the basic experiment with reads,
+ * writes and mixes.
+ */
 const MAIN_SYSTEMS = [OURS, 'etcd', 'zookeeper', 'jetstream', 'redis', 'redis-wait']
-/** The sweeps that are main results, for our own system. */
+/** The further experiments that get the most rounds (`ROUNDS_OF_MAIN`), but only for Catenary with CRAQ. */
 const MAIN_SWEEPS: readonly Experiment[] = ['read-scaling', 'reads-under-writes']
-/** Number of rounds of the headline experiment for all other systems. */
+/** Number of rounds of the basic experiment (`headline`) for the systems that are not in `MAIN_SYSTEMS`. */
 const ROUNDS_OF_OTHERS = 3
 const ROUNDS_OF_SWEEPS = 1
 /** Number of rounds for the durability settings that are weaker than a system's normal one. */
 const ROUNDS_OF_GROUPS = 2
 /**
- * One system of each kind. These take part in all experiments, and the others only in the headline
- * experiment. A system that the user names explicitly takes part in all experiments too.
+ * One system of each kind. These take part in all experiments. The others take part only in the basic
+ * experiment (`headline`), unless the user names them explicitly.
  */
 const REPRESENTATIVES = ['catenary-craq', 'catenary-raft', 'etcd', 'zookeeper', 'jetstream', 'redis-wait']
 
@@ -45,7 +49,8 @@ export function makePlan(systems: readonly SystemShape[], options: PlanOptions):
   const rounds = Math.max(0, ...pairs)
   const visits: Visit[] = []
   for (let round = 1; round <= rounds; round++)
-    // Rotate the order, so that leftovers (caches, dirty pages) do not affect the same system in every round.
+    // Rotate the order of the systems in each round. A system leaves the machine's caches and unwritten disk
+    // pages to the next one, and this should not affect the same system in every round.
     for (const system of rotated(chosen, round - 1)) {
       const now = new Set([...wanted].filter((experiment) => round <= roundsOf(system, experiment)))
       visits.push(...visitsOf(system, now, options, round))
@@ -95,12 +100,14 @@ function visitsOf(
   return visits
 }
 
-/** True if the system supports all operations of a point. Some third-party stores have no scans. */
+/**
+ * True if the system supports all operations of a planned measurement. Some third-party stores have no scans.
+ */
 function isAble({ lacks = [] }: SystemShape, { workload }: PlannedPoint): boolean {
   return lacks.every((type) => workload.shares[type] === undefined)
 }
 
-/** Merges points of different experiments that describe the same measurement. */
+/** Merges identical measurements that several experiments ask for, so that each is made only once. */
 function merged(points: readonly PlannedPoint[]): PlannedPoint[] {
   const alike = byName(points, ({ workload, loop, x, beside, quotaPercent }) =>
     JSON.stringify([workload, loop, x, beside, quotaPercent]),

@@ -1,4 +1,4 @@
-/** Displays the progress of a comparison: a bar in a terminal, otherwise one line for each point. */
+/** Displays the progress of a comparison: a bar in a terminal, otherwise one line for each measurement. */
 import cliProgress from 'cli-progress'
 import { latencyText, rateText } from '../runtime/number-text.ts'
 import { durationText, planMs } from './estimate.ts'
@@ -74,7 +74,10 @@ export class ProgressBar implements RunnerProgress {
     this.#bar?.stop()
   }
 
-  /** The plan's own estimate, corrected by how long things have taken here. */
+  /**
+   * Formats the remaining time. It is the plan's estimate, corrected by how long the finished work really
+   * took.
+   */
   #leftText(): string {
     const tookMs = performance.now() - this.#beganMs
     const doneMs = this.#doneMs - this.#skippedMs

@@ -19,7 +19,10 @@ export interface Results {
   readonly rounds: number
   /** The options of the run, needed to resume it after an interruption. Absent in older files. */
   readonly asked?: { readonly plan: PlanOptions; readonly paper: boolean }
-  /** Keys of the visits that were measured completely. */
+  /**
+   * The keys (see `visitKey`) of the finished parts of the plan. Each part starts one system, measures it and
+   * stops it. A resumed run skips these parts.
+   */
   readonly finished?: readonly string[]
   readonly systems: readonly SystemRecord[]
   readonly points: readonly Point[]
@@ -33,9 +36,12 @@ export interface PlanOptions {
   readonly only: readonly Experiment[] | null
   /** Ids of the systems to measure. Null means all systems or, with `--quick`, the short list. */
   readonly systems: readonly string[] | null
-  /** Number of rounds. Null means the default: 5 for the headline, 1 for the sweeps and for `--quick`. */
+  /**
+   * How often each measurement is repeated. Null selects the default: 1 with `--quick`, and otherwise 1 to 5,
+   * depending on the system and the experiment (see plan.ts).
+   */
   readonly rounds: number | null
-  /** The length of one measured span, or null for each experiment's default. */
+  /** The length of one measurement, without its warm-up. Null selects each experiment's default. */
   readonly seconds: number | null
   readonly valueBytes: number
   readonly outstanding: number
@@ -54,7 +60,7 @@ export interface Machine {
   readonly fdatasyncUs: number
 }
 
-/** A store as it was run. */
+/** Describes a measured store for the report: its name, version and configuration. */
 export interface SystemRecord {
   /** Stable name: `catenary-craq`, `etcd`, `redis-wait`. */
   readonly id: string
@@ -75,7 +81,10 @@ export interface SystemRecord {
 /** The consistency guarantee of a read. A system may be measured at several levels. */
 export type ReadLevel = 'linearizable' | 'stale' | 'none'
 
-/** One measured condition, with the results of all its rounds. */
+/**
+ * A point is one measurement setup: a system, a read mode and a load. It holds the results of all rounds in
+ * which that setup was measured.
+ */
 export interface Point {
   readonly system: string
   readonly experiment: Experiment
@@ -88,8 +97,8 @@ export interface Point {
   readonly workload: WorkloadSpec
   readonly loop: Loop
   /**
-   * The value that the experiment varies, where neither the workload nor the loop has it: the number of
-   * replicas, chains or keys.
+   * The value that the experiment varies: the number of replicas, chains or keys. Null if the experiment
+   * varies only `workload` or `loop`.
    */
   readonly x: number | null
   /** One result for each round that completed. */
@@ -97,7 +106,10 @@ export interface Point {
 }
 
 export const EXPERIMENTS = [
-  /** Strong (or stale) reads, writes and mixes at 1, 64 and 256 outstanding: the ratios of the README. */
+  /**
+   * The basic experiment, which the README quotes. It measures reads and writes with 1, 64 and 256 operations
+   * in flight, and mixes of both.
+   */
   'headline',
   'read-ratio',
   'ycsb',
@@ -117,24 +129,30 @@ export type Experiment = (typeof EXPERIMENTS)[number]
 
 export interface Run {
   readonly load: LoadResult
-  /** Absent if an earlier point has already warmed up these operations, or if the system is measured cold. */
+  /**
+   * The warm-up before this run. Absent if an earlier measurement has already warmed up these operations, or
+   * if the experiment uses no warm-up.
+   */
   readonly warmUp?: WarmUp
   /**
-   * CPU seconds in the measured span of each server process, by its name; the load generator's is in `load`.
+   * The CPU seconds that each server process used during the measurement, by process name. The load
+   * generator's CPU time is in `load`.
    */
   readonly serverCpuSeconds: Readonly<Record<string, number>>
-  /** Memory of all server processes together at the end of the span, in bytes. Absent in older files. */
+  /**
+   * Memory of all server processes together at the end of the measurement, in bytes. Absent in older files.
+   */
   readonly serverMemoryBytes?: number | null
   /**
-   * Messages and bytes between servers, and fdatasyncs, in the measured span; null where the system does not
-   * count them.
+   * The messages and bytes sent between servers during the measurement, and the number of disk syncs. Null if
+   * the system does not count them.
    */
   readonly traffic: {
     readonly messages: number
     readonly bytes: number
     readonly syncs: number
   } | null
-  /** The faults that were injected during the run, with times relative to the start of the span. */
+  /** The faults that were injected during the run, with times relative to the start of the measurement. */
   readonly events: readonly { readonly atMs: number; readonly what: string }[]
 }
 
@@ -146,7 +164,10 @@ export interface Figure {
   readonly source: string
   readonly xLabel: string
   readonly yLabel: string
-  /** `measured`: on this machine. `simulated`: the real cores in virtual time, with the costs stated. */
+  /**
+   * `measured`: the numbers come from real processes on this machine. `simulated`: they come from the real
+   * protocol code in a simulation, with the CPU and network costs that the figure states.
+   */
   readonly how: 'measured' | 'simulated'
   readonly conditions: string
   readonly series: readonly {

@@ -18,7 +18,10 @@ import { readShare } from './workloads.ts'
 export interface RunnerTools {
   /** Writes all records of the workload once. */
   load(target: TargetSpec, workload: WorkloadSpec, signal: AbortSignal): Promise<void>
-  /** Runs a task in the main load process or in the second one. `onSpan` is called when the span begins. */
+  /**
+   * Runs a load in a load generator process, and returns its measurements. There is a second such process for
+   * a load that runs at the same time. `onSpan` is called when the warm-up is over.
+   */
   measure(
     task: LoadTask,
     how: { signal: AbortSignal; onSpan?: () => void; isBeside?: true },
@@ -32,7 +35,7 @@ export interface RunnerTools {
   /** Current memory use of a process in bytes, or null if it has exited. */
   memoryBytes(pid: number): number | null
   isAlive(pid: number): boolean
-  /** Creates an empty directory for a visit. */
+  /** Creates an empty data directory for one start of a system. */
   makeDirectory(name: string): string
   removeDirectory(path: string): void
   /** Sleeps. Resolves early if the signal is aborted. */
@@ -68,7 +71,10 @@ const UNLIMITED_PERCENT = 100_000
 
 /** A target rate counts as reached if the measured rate is at least this share of it. */
 const REACHED = 0.97
-/** A visit is abandoned after this many failed points, even if its system still runs. */
+/**
+ * After this many failed measurements, the remaining ones for this start of the system (this visit) are
+ * skipped, even if the system still runs.
+ */
 const FAILED_POINTS_MAX = 2
 
 export async function runPlan(options: RunnerOptions): Promise<'done' | 'interrupted'> {
@@ -96,7 +102,10 @@ export async function runPlan(options: RunnerOptions): Promise<'done' | 'interru
 const conditionOf = ({ system, durability, replicas, chains }: Visit) =>
   JSON.stringify([system, durability, replicas, chains])
 
-/** A key that identifies a visit within the plan. A resumed run uses it to skip finished visits. */
+/**
+ * Returns a hash that identifies a visit: one start of a system, with its list of measurements. A resumed run
+ * uses it to skip the visits that are finished.
+ */
 export function visitKey(visit: Visit): string {
   const points = visit.points.map((point) => `${point.experiments[0]} ${labelOf(point)}`)
   const key = [visit.round, conditionOf(visit), ...points].join('|')
@@ -123,7 +132,10 @@ class VisitRun {
   readonly #system: System
   readonly #visit: Visit
   readonly #options: RunnerOptions
-  /** The id under which the system and its points are recorded. It differs for each durability group. */
+  /**
+   * The id under which the system and its results are recorded. A system has a different id for each
+   * durability setting.
+   */
   readonly #id: string
   #loaded: WorkloadSpec | null = null
   #quotaPercent: number | null = null
@@ -138,7 +150,11 @@ class VisitRun {
     this.#id = visit.system + (visit.durability === 'durable' ? '' : `@${visit.durability}`)
   }
 
-  /** @returns how much of the visit was measured. Records problems, and never throws. */
+  /**
+   * Starts the system, makes the planned measurements, and stops it. It records problems, and never throws.
+   *
+   * @returns whether all, some or none of the measurements succeeded.
+   */
   async run(): Promise<'whole' | 'partly' | 'nothing'> {
     const { tools, progress, store, signal } = this.#options
     const visit = this.#visit
@@ -203,7 +219,7 @@ class VisitRun {
     return failed === 0
   }
 
-  /** True if the interrupted run that is being resumed has already measured the point. */
+  /** True if this run resumes an interrupted one, and that run has already made this measurement. */
   #isMeasured(point: PlannedPoint, variant: Variant): boolean {
     const { store } = this.#options
     return point.experiments.every(
@@ -223,7 +239,8 @@ class VisitRun {
   }
 
   /**
-   * Warms the system up if the point has a new kind of operation. No CPU quota applies during the warm-up.
+   * Warms the system up if the next measurement uses a kind of operation that the system has not run yet. No
+   * CPU quota applies during the warm-up.
    */
   async #warm(running: RunningSystem, point: PlannedPoint, variant: Variant): Promise<WarmUp | null> {
     const hasQuota = point.quotaPercent !== null
@@ -238,7 +255,8 @@ class VisitRun {
     return warmUp(
       async (measureMs) => {
         const before = cpuSeconds()
-        // A cold system may answer nothing in a whole slice, which is no error yet.
+        // Tolerate errors, because a system that has just started may answer nothing during a whole step of
+        // the warm-up.
         const task = { ...taskOf(point, variant.target, SEED), warmUpMs: 0, measureMs, tolerateErrors: true }
         const [load] = await Promise.all([
           tools.measure(task, { signal }),
@@ -292,7 +310,7 @@ class VisitRun {
     const processes = await running.processes()
     let beganMs = 0
     let before: Promise<Snapshot> | null = null
-    // Cancels the planned fault and the second load when the point ends.
+    // Cancels the planned kill and the concurrent second load when the measurement ends.
     const stopping = new AbortController()
     const both = AbortSignal.any([signal, stopping.signal])
     const faults = this.#inject(running, point, both)
@@ -355,7 +373,8 @@ class VisitRun {
   async #snapshot(running: RunningSystem, processes: Processes): Promise<Snapshot> {
     const { tools } = this.#options
     const cpuSeconds = new Map(processes.map(({ name, pid }) => [name, tools.cpuSeconds(pid)]))
-    // Skip the traffic counters under a CPU quota: the request would use much of the server's small share.
+    // Do not ask for the traffic counters while the servers' CPU is limited. Answering that request would use
+    // much of a server's small CPU quota.
     return { cpuSeconds, traffic: this.#quotaPercent === null ? await running.traffic() : null }
   }
 
@@ -393,7 +412,10 @@ interface Snapshot {
   readonly traffic: Run['traffic']
 }
 
-/** Subtracts two snapshots. A process that was restarted has a new pid, and its CPU time starts at zero. */
+/**
+ * Returns the CPU time and the traffic between two readings of the counters. A process that was restarted has
+ * a new pid, and its CPU time starts at zero.
+ */
 function between(before: Snapshot, after: Snapshot): Pick<Run, 'serverCpuSeconds' | 'traffic'> {
   const cpu = [...after.cpuSeconds].flatMap(([name, seconds]) =>
     seconds === null ? [] : [[name, Math.max(0, seconds - (before.cpuSeconds.get(name) ?? 0))]],

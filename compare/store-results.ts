@@ -1,4 +1,4 @@
-/** Holds the results so far, and rewrites their file atomically after each point. */
+/** Holds the results so far, and rewrites their file atomically after each measurement. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import {
@@ -46,13 +46,14 @@ export class ResultsStore {
     return new ResultsStore(path, { ...(before as Held), commit: both })
   }
 
-  /** The number of runs that are recorded for this point. */
+  /** The number of rounds that are recorded for this measurement setup (system, read mode and load). */
   runsOf(point: Identity): number {
     return this.#find(point)?.runs.length ?? 0
   }
 
   /**
-   * Keeps only the first record of a system. Sweeps vary the number of replicas, but each point records that.
+   * Stores the description of a system, unless it has one already. A later start of the system may have
+   * another number of replicas, but that number is stored with the measurements.
    */
   addSystem(record: SystemRecord): void {
     if (!this.results.systems.some(({ id }) => id === record.id)) this.results.systems.push(record)

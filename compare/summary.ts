@@ -51,10 +51,12 @@ function systemOf(results: Results, id: string): SystemRecord | undefined {
 export const titleOf = (results: Results, { system }: Point): string =>
   systemOf(results, system)?.title ?? system
 
-/** The id of a point's system, without its group of durability. */
+/** Returns the id of the measured system without the suffix for its durability setting, such as `@memory`. */
 const plainIdOf = ({ system }: Point): string => system.replace(/@.*/, '')
 
-/** The number of operations that are always in flight; 0 in an open loop. */
+/**
+ * The number of operations that the load keeps in flight, or 0 for a load with a fixed rate (an open loop).
+ */
 const outstandingOf = ({ loop }: Point): number => (loop.type === 'closed' ? loop.outstanding : 0)
 
 const groupOf = (results: Results, { system }: Point): Group => systemOf(results, system)?.group ?? 'durable'
@@ -63,7 +65,10 @@ export function pointsOf(results: Results, experiment: Experiment): readonly Poi
   return results.points.filter((point) => point.experiment === experiment && point.runs.length > 0)
 }
 
-/** The points of the headline with one operation outstanding, and with the usual number. */
+/**
+ * Returns the measurements of the basic experiment (`headline`) that have either one operation in flight or
+ * the usual number, which is 64 by default.
+ */
 export function usualHeadline(results: Results): readonly Point[] {
   const usual = [1, results.asked?.plan.outstanding ?? 64]
   return pointsOf(results, 'headline').filter((point) => usual.includes(outstandingOf(point)))
@@ -83,10 +88,15 @@ export function nameOf(results: Results, point: Point, when: Naming = 'where it 
     : title
 }
 
-/** A durability group. Only systems of the same group are compared. */
+/**
+ * A durability setting: `durable`, `relaxed` or `memory`. Only systems with the same setting are compared.
+ */
 export type Group = NonNullable<SystemRecord['group']>
 
-/** One condition of the headline, with everything that was measured under it. */
+/**
+ * The results of all systems under the same workload, number of operations in flight and durability setting.
+ * They come from the basic experiment (`headline`).
+ */
 export interface Contest {
   readonly workload: string
   readonly outstanding: number
@@ -108,8 +118,8 @@ export interface Entry {
 export const GROUPS = ['durable', 'relaxed', 'memory'] as const
 
 /**
- * Lists the comparisons of the headline for each durability group. Reads do not wait for the disk, so they
- * are compared only in the first group.
+ * Groups the results of the basic experiment (`headline`) by load and durability setting, so that each group
+ * can be ranked. Read-only loads do not wait for the disk, so they all go into the `durable` group.
  */
 export function contests(results: Results): Contest[] {
   const groupIn = (point: Point): Group =>

@@ -1,4 +1,7 @@
-/** A store that can be started for a comparison: one module for each in `systems/`. */
+/**
+ * The interface that a store must implement to take part in a comparison. Each store has a module in
+ * `systems/`.
+ */
 import type { OperationType, TargetSpec } from './load/target.ts'
 import type { ReadLevel, SystemRecord } from './results.ts'
 
@@ -18,7 +21,10 @@ export interface SystemOptions {
   readonly chains?: number
 }
 
-/** A read mode of a system. A point can be measured once in each mode. */
+/**
+ * One way in which a system can serve reads (a read mode), such as at the leader or at any replica. A load
+ * can be measured once in each mode.
+ */
 export interface Variant {
   readonly name: string
   readonly level: ReadLevel

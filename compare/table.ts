@@ -6,7 +6,10 @@ import type { Results } from './results.ts'
 import { spreadText } from './statistics.ts'
 import { advantage, type Contest, contests, contestTitle, memoryOf, oursIn } from './summary.ts'
 
-/** One table for each condition of the headline, best first. */
+/**
+ * Formats the basic experiment (`headline`): one table for each load and durability setting, with the best
+ * system first.
+ */
 export function headlineTables(results: Results): string {
   const found = contests(results)
   if (found.length === 0) return 'Nothing of the headline was measured.'
@@ -34,7 +37,10 @@ export const contestHead = ({ measure }: Contest): string[] => [
   'Catenary is',
 ]
 
-/** A row for each entry, best first, as the terminal and COMPARISON.md show it. */
+/**
+ * Returns a table row for each system that was measured under one load, best first. The terminal output and
+ * COMPARISON.md both use these rows.
+ */
 export function contestRows(contest: Contest): string[][] {
   const ours = oursIn(contest)
   const text = contest.measure === 'rate' ? rateText : latencyText

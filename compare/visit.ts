@@ -1,10 +1,13 @@
-/** A visit starts one system in one configuration, measures all its points, and stops it. */
+/**
+ * A visit is one step of the plan. It starts one system in one configuration, makes a list of measurements
+ * (called points), and stops the system.
+ */
 import type { Loop, WorkloadSpec } from './load/task.ts'
 import type { Experiment } from './results.ts'
 import type { System, SystemOptions } from './system.ts'
 
 export interface PlannedPoint {
-  /** The experiments that use this point. Several may share one measurement. */
+  /** The experiments that need this measurement. If several need the same one, it is made only once. */
   readonly experiments: readonly Experiment[]
   readonly workload: WorkloadSpec
   readonly loop: Loop
@@ -14,9 +17,11 @@ export interface PlannedPoint {
    * modes. `attached`: the first mode in which each replica has its own client, if there is one.
    */
   readonly variants: 'all' | 'first' | 'attached'
-  /** The longest time for which new kinds of operations are warmed (see warm-up.ts). */
+  /**
+   * The time limit for the warm-up of a kind of operation that the system has not run yet (see warm-up.ts).
+   */
   readonly warmingMsMax: number
-  /** The load runs for this long before the measured span, even on a warm system. */
+  /** The load runs for this long before the measurement begins, even if the system is already warm. */
   readonly warmUpMs: number
   readonly measureMs: number
   readonly bucketMs: number | null
@@ -24,7 +29,9 @@ export interface PlannedPoint {
   readonly fault: { readonly part: string; readonly killAtMs: number; readonly restartAtMs: number } | null
   /** The percentage of one core that each replica has; null: no limit. */
   readonly quotaPercent: number | null
-  /** A second load that runs at the same time in its own process. It is recorded as a separate point. */
+  /**
+   * A second load that runs at the same time in its own process. It is recorded as a separate measurement.
+   */
   readonly beside: { readonly workload: WorkloadSpec; readonly loop: Loop } | null
 }
 

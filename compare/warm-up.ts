@@ -16,20 +16,26 @@ export interface WarmUp {
 }
 
 /**
- * Length of the first time slices. Later slices take a quarter of the time so far, because gains slow down.
+ * The warm-up runs in time slices, and compares their CPU time per operation. This is the minimum length of a
+ * slice. Later slices take a quarter of the time so far, because the system then improves more slowly.
  */
 const SLICE_MS = 600
-/** A slice counts as cheaper if it costs this share less than every earlier one. */
+/**
+ * A time slice of the warm-up counts as an improvement if its CPU time per operation is lower, by this
+ * fraction, than that of every earlier slice.
+ */
 const GAIN = 0.05
 const CALM_SLICES = 2
 /**
- * Minimum time per replica for the first warm-up. While many JIT compilers compete for a few cores, the cost
- * stays high and only seems to have settled.
+ * Minimum time per replica for the first warm-up after a start. The replicas' JIT compilers compete for a few
+ * cores, so the CPU time per operation stays high for a while. The warm-up must not mistake that for the
+ * final level.
  */
 const REPLICA_MS = 1500
 /**
- * Minimum warm-up before a run under a CPU quota. Leftover work, such as a batch that a store processes after
- * 5 s, would use much of the small quota.
+ * Minimum warm-up before a measurement in which the servers' CPU is limited. A store may postpone work, for
+ * example process a batch only after 5 s. That work must finish first, because it would use much of the small
+ * CPU quota.
  */
 const BEFORE_QUOTA_MS = 5500
 
@@ -73,8 +79,9 @@ export class WarmKinds {
   }
 
   /**
-   * Records the kinds of operations in a load. Each read mode is a separate kind. So is a load with one
-   * operation in flight, because it spends its time in code that a batch runs only once.
+   * Records the kinds of operations in a load. Each kind needs its own warm-up, because it runs different
+   * code. Reads in each read mode (`way`) are a separate kind. So are operations that are sent one at a time:
+   * they spend their time in code that runs only once per batch under a heavier load.
    *
    * @returns whether any of the kinds is new.
    */

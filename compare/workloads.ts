@@ -3,7 +3,7 @@ import type { KeyChooser, WorkloadSpec } from './load/task.ts'
 import { ZIPFIAN_CONSTANT } from './workload/zipfian.ts'
 
 export const RECORDS = 10_000
-/** The headline also measures with so many operations outstanding. */
+/** The highest number of operations in flight that the basic experiment (`headline`) measures. */
 export const DEEP = 256
 const UNIFORM: KeyChooser = { type: 'uniform' }
 

@@ -35,8 +35,8 @@ export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Pro
       const destination = { type: 'slot', slot: slotOf(key) } as const
       if (operation.type === 'read') return read(destination, { type: 'get', keys: [key] }, done)
       if (operation.type === 'scan') {
-        // Slots spread the keys over all chains. Any chain may hold the first `limit` keys, so ask each for
-        // `limit`.
+        // Keys are spread over all chains by their hash. Any one chain may hold all of the first `limit`
+        // keys, so ask each chain for `limit` keys.
         const { limit } = operation
         const command = { type: 'scan', prefix: asKey(''), after: keyBefore(key), limit } as const
         const gather = onceAll(engine.chains.length, done)

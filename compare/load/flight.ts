@@ -1,10 +1,15 @@
 import type { OperationStream } from '../workload/operation-stream.ts'
 import type { Done, OperationType, Target, WireOperation } from './target.ts'
 
-/** One operation in flight. The slot and its callback are reused, so an operation allocates no closure. */
+/**
+ * The state of one operation in flight. The object and its callback are reused for later operations, so that
+ * an operation allocates no closure.
+ */
 export class Slot {
   type: OperationType = 'read'
-  /** When the operation was issued or, in an open loop, when it was due. */
+  /**
+   * When the operation was sent. In a load with a fixed rate (an open loop), when it should have been sent.
+   */
   startedMs = 0
   /** During the read of a read-modify-write, the write that will follow it. Otherwise null. */
   update: WireOperation | null = null
@@ -16,7 +21,10 @@ export class Slot {
   }
 }
 
-/** Issues operations to a target. A read-modify-write ends when both its halves have ended. */
+/**
+ * Sends operations to the store under test (the target). A read-modify-write ends when both its read and its
+ * write have ended.
+ */
 export class Flight {
   readonly #target: Target
   readonly #stream: OperationStream
@@ -42,7 +50,7 @@ export class Flight {
     this.#free.push(slot)
   }
 
-  /** Issues the next operation of the stream in a free slot. */
+  /** Sends the workload's next operation. A free `Slot` object holds its state while it is in flight. */
   issue(startedMs: number, slot: Slot = this.#free.pop() ?? this.#newSlot()): void {
     const operation = this.#stream.next()
     slot.type = operation.type

@@ -5,7 +5,8 @@ import type { LatencySummary } from './task.ts'
 const UNITS_PER_MS = 10_000
 const UNITS_PER_US = 10
 /**
- * Two hundred seconds, which fits the histogram's fast 32-bit path. Longer latencies are recorded as this.
+ * The highest latency that is recorded: 200 seconds. Longer latencies are recorded as this value. It fits
+ * into 32 bits, for which the histogram is faster.
  */
 const UNITS_MAX = 2_000_000_000
 const CDF_POINTS = 100

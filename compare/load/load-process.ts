@@ -4,7 +4,7 @@ import { runLoad } from './run-load.ts'
 import type { LoadResult, LoadTask } from './task.ts'
 
 export type LoadMessage =
-  /** The measured span has begun. */
+  /** The warm-up is over, and the measurement has begun. */
   | { readonly type: 'span' }
   | { readonly type: 'done'; readonly result: LoadResult }
   | { readonly type: 'failed'; readonly message: string }

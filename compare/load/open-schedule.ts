@@ -11,7 +11,10 @@ export class OpenSchedule {
   readonly #startMs: number
   readonly #periodMs: number
   readonly #outstandingMax: number
-  /** Numbers of the first operation in the measured span, and of the first one after it. */
+  /**
+   * Operations are numbered from 0. `#first` is the first one that is measured, after the warm-up. `#end` is
+   * one more than the last one that is measured.
+   */
   readonly #first: number
   readonly #end: number
   /** Number of the operation that begins next. */
@@ -19,7 +22,7 @@ export class OpenSchedule {
   /** Operations with a lower number had to wait, because the limit of operations in flight was reached. */
   #heldBelow = 0
   #overrun = 0
-  /** Operations of the span that have been answered or have failed. */
+  /** The number of measured operations (those after the warm-up) that have been answered or have failed. */
   ended = 0
 
   constructor(loop: Loop & { type: 'open' }, startMs: number, span: { warmUpMs: number; measureMs: number }) {
@@ -30,7 +33,7 @@ export class OpenSchedule {
     this.#end = Math.ceil((span.warmUpMs + span.measureMs) / this.#periodMs - ROUNDING)
   }
 
-  /** True if the operation that was due at `dueMs` belongs to the measured span. */
+  /** True if the operation that was due at `dueMs` is measured, and false if it belongs to the warm-up. */
   isIn(dueMs: number): boolean {
     return Math.round((dueMs - this.#startMs) / this.#periodMs) >= this.#first
   }

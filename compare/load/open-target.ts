@@ -17,8 +17,9 @@ export function openTarget(spec: TargetSpec, options = { retries: false }): Prom
 }
 
 /**
- * Combines several clients into one target. Each slot of a closed loop has its own `done` callback, which is
- * used to pin the slot to one client.
+ * Combines several clients into one target for the load generator. The generator keeps a fixed number of
+ * operations in flight, and reuses one `done` callback for each of them. Operations with the same callback
+ * always go to the same client, so the clients keep equal shares of the operations in flight.
  */
 function sideBySide(clients: readonly Target[]): Target {
   const clientOf = new Map<Done, Target | undefined>()

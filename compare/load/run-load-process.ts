@@ -6,7 +6,7 @@ import type { LoadResult, LoadTask } from './task.ts'
 
 interface LoadProcessOptions {
   readonly signal?: AbortSignal
-  /** Called when the measured span begins. */
+  /** Called when the warm-up is over and the measurement begins. */
   readonly onSpan?: () => void
 }
 

@@ -17,17 +17,19 @@ const GRACE_MS = 2000
 const GRACE_MS_MAX = 15_000
 const GRACE_STEP_MS = 5
 /**
- * After a failed operation, a closed loop waits this long. Otherwise it would call a dead target a million
- * times a second.
+ * After a failed operation, wait this long before sending the operation that replaces it. Otherwise the load
+ * would call a dead store a million times a second.
  */
 const AFTER_ERROR_MS = 10
 /**
- * The shortest interval at which an open loop checks for due operations. The system cannot sleep for less.
+ * The shortest interval at which a fixed-rate load (an open loop) checks for operations that are due. The
+ * operating system cannot sleep for a shorter time.
  */
 const TICK_MS_MIN = 0.1
 
 /**
- * Drives the target for the task's warm-up and its measured span. Does not close it.
+ * Sends operations to the store (`target`), first to warm it up and then to measure it. Does not close
+ * `target`.
  *
  * @throws if an operation failed and the task does not tolerate errors, or if nothing was answered.
  */
@@ -131,7 +133,8 @@ class LoadRun {
     while (this.#flight.inFlight > 0 || schedule?.isExhausted === false) {
       const nowMs = performance.now()
       if (nowMs - answeredMs > GRACE_MS || nowMs - endedMs > GRACE_MS_MAX) break
-      // Only a closed loop extends the wait. In an open loop, late operations count as unanswered.
+      // Each new reply restarts the timeout, but only in a load without a fixed rate (a closed loop). With a
+      // fixed rate, operations that are answered after the timeout count as unanswered.
       if (schedule === null && this.#answered > answered) [answered, answeredMs] = [this.#answered, nowMs]
       await sleep(GRACE_STEP_MS)
     }

@@ -2,7 +2,10 @@ import { Latencies } from './latencies.ts'
 import type { OperationType } from './target.ts'
 import type { LatencySummary, LoadResult, LoadTask } from './task.ts'
 
-/** Counts the operations that complete in the measured span of a run. Times come from `performance.now()`. */
+/**
+ * Counts the operations that complete during the measurement, which follows the warm-up. Times come from
+ * `performance.now()`.
+ */
 export class Tally {
   readonly #beganMs: number
   readonly #task: Pick<LoadTask, 'measureMs' | 'bucketMs'>

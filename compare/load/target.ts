@@ -1,4 +1,7 @@
-/** A store under load, as the load generator drives it: the same two calls for Catenary and its peers. */
+/**
+ * The interface between the load generator and a store under test. Catenary and the third-party stores all
+ * offer the same two calls, `submit` and `close`.
+ */
 
 import type { ReadPolicy } from '../../client/core/events.ts'
 
@@ -30,7 +33,8 @@ export interface Target {
 /** How to reach a store. This is plain data, because it is sent to the load generator's process. */
 export type TargetSpec =
   /**
-   * A Catenary cluster, over the native protocol. `servers`, `transport` and `reads` are those of `connect`.
+   * A Catenary cluster, reached over its own protocol. `servers`, `transport` and `reads` mean the same as
+   * the options of the client's `connect` function.
    */
   | {
       readonly kind: 'catenary'
@@ -58,8 +62,8 @@ export type PeerSpec =
     }
   | { readonly kind: 'jetstream'; readonly endpoints: readonly string[]; readonly bucket: string }
   /**
-   * `replicas`: servers that also take reads, as in a Redis Cluster. `wait`: how many replicas must confirm
-   * each write (WAIT), or 0.
+   * A Redis server. `replicas` lists further servers that take reads, as in a Redis Cluster. `wait` is the
+   * number of replicas that must confirm each write (the WAIT command), or 0.
    */
   | {
       readonly kind: 'redis'

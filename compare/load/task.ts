@@ -67,7 +67,7 @@ export interface LatencySummary {
 }
 
 export interface LoadResult {
-  /** The actual length of the measured span. */
+  /** How long the measurement actually took, without the warm-up. */
   readonly seconds: number
   readonly perSecond: number
   readonly errors: number
@@ -75,27 +75,28 @@ export interface LoadResult {
   readonly all: LatencySummary
   readonly byType: Readonly<Partial<Record<OperationType, LatencySummary>>>
   /**
-   * CPU time of the load process in the measured span. If it is near `seconds`, the client is the bottleneck.
+   * CPU time that the load generator used during the measurement. If it is near `seconds`, the load generator
+   * was the bottleneck, and not the store.
    */
   readonly clientCpuSeconds: number
   /**
-   * Completed operations and errors in each bucket from the beginning of the span; null where no `bucketMs`
-   * was given.
+   * The numbers of completed operations and of errors in each interval of `bucketMs`, from the start of the
+   * measurement. Null if the task has no `bucketMs`.
    */
   readonly timeline: readonly { readonly done: number; readonly errors: number }[] | null
-  /** How well an open loop kept its rate, or null for a closed loop. */
+  /** How well a load with a fixed rate (an open loop) kept that rate. Null for other loads. */
   readonly open?: OpenLoopSummary | null
 }
 
-/** How well an open loop kept its rate. */
+/** How well a load with a fixed rate (an open loop) kept that rate. */
 export interface OpenLoopSummary {
-  /** Operations that were due in the measured span. */
+  /** The number of operations that were scheduled to start during the measurement. */
   readonly due: number
   /** Due operations that began late because `outstandingMax` were in flight already. */
   readonly overrun: number
   /**
-   * Due operations that had no answer some time after the end of the span. The latencies count them with the
-   * time that had passed by then.
+   * The number of scheduled operations that still had no answer when the load stopped waiting, shortly after
+   * the measurement. Each is recorded with the time that it had waited by then as its latency.
    */
   readonly unanswered: number
 }

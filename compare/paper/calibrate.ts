@@ -1,12 +1,15 @@
-/** Derives the event costs of a simulation from the measurements of a comparison. */
+/**
+ * Derives the costs that the simulator charges, such as the CPU time of a read, from measurements of real
+ * servers.
+ */
 import type { Point, Results, Run } from '../results.ts'
 import { spreadOf } from '../statistics.ts'
 import { usualHeadline } from '../summary.ts'
 import type { MeasuredNumbers } from './costs.ts'
 
 /**
- * Share of the head's CPU time that is assumed for acks. An ack is a watermark for a whole batch, so its
- * share cannot be measured from outside.
+ * The share of the head's CPU time per write that we assume is spent on acks. It cannot be measured from
+ * outside the process, because one ack covers a whole batch of writes.
  */
 const ACK_SHARE = 0.1
 
@@ -36,7 +39,10 @@ export function measuredNumbers(results: Results, system = 'catenary-craq'): Mea
   }
 }
 
-/** The head does the most work for a write, the tail the least. */
+/**
+ * Estimates the CPU costs of a write. The busiest server is taken to be the head, and the least busy one the
+ * tail, because the head does the most work for a write and the tail the least.
+ */
 function writeNumbers(point: Point): MeasuredNumbers {
   const headUs = median(point.runs.map((run) => Math.max(...perServerUs(run))))
   const tailUs = median(point.runs.map((run) => Math.min(...perServerUs(run))))

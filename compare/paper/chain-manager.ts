@@ -5,7 +5,7 @@ import { asEpoch, asIncarnation, type ChainId, type ServerId } from '../../proto
 import type { Scheduler } from '../../sim/kernel/scheduler.ts'
 import type { PricedServer } from './priced-server.ts'
 
-/** The parts of its world that the manager uses. */
+/** The parts of the simulation that the chain manager uses. */
 interface Surroundings extends Pick<PricedServer['world'], 'costs' | 'tickUs'> {
   readonly scheduler: Scheduler
   server(id: ServerId): PricedServer
@@ -13,10 +13,13 @@ interface Surroundings extends Pick<PricedServer['world'], 'costs' | 'tickUs'> {
 }
 
 /**
- * A chain manager that the code of a figure controls, and that follows the chain's rules (ARCHITECTURE §4).
- * It drops a dead server, and lets a server join at the tail. It appends the joiner when that has caught up,
- * and marks it as serving after the handoff. Each report to it and each update from it takes one message
- * delay.
+ * A simple chain manager for the simulated figures, whose code calls it directly. It follows the rules of the
+ * real one (ARCHITECTURE §4):
+ * - It removes a dead server from its chain.
+ * - It appends a joining server as the new tail once that server has copied the data.
+ * - It marks the new tail as serving after the old tail has handed its role over.
+ *
+ * Each message to or from the manager takes one network delay.
  */
 export class ChainManager {
   /** Configurations that the manager has written. */
@@ -71,7 +74,8 @@ export class ChainManager {
 
   #onReport(chain: ChainId, report: ReplicaReport): void {
     const config = this.configs.get(chain)
-    // Ignore a report about another epoch (trap 14).
+    // Ignore a report about another epoch. An old "caught up" report must not count for the current
+    // configuration (docs/PROTOCOL.md, trap 14).
     if (config === undefined || report.epoch !== config.epoch) return
     const { server, incarnation } = report
     if (report.state === 'synced' && config.joining?.server === server) {

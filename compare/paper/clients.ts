@@ -1,6 +1,6 @@
 /**
- * Clients of the papers' figures: closed loops that send the next request as soon as they have an answer,
- * and writers with a rate. A meter counts what they see.
+ * The simulated clients for the papers' figures. Some send the next request as soon as they have an answer (a
+ * closed loop). Others write at a given rate. A `Meter` records their throughput and latency.
  */
 import { type ChainConfig, headOf, memberOf, servingMembers, tailOf } from '../../protocol/chain-config.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'

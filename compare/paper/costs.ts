@@ -1,12 +1,14 @@
 /**
- * The costs of events in the papers' figures, in microseconds. Every figure names the set of costs that it
- * uses; the two sets are below. The receiver of a message pays CPU time, which includes sending the messages
- * that it causes. The sender's network card is busy for the bytes of one message after the other.
+ * What each event costs in the simulation of the papers' figures, in microseconds. This file defines the sets
+ * of costs, and each figure states which set it uses.
+ *
+ * The receiver of a message is charged CPU time, which also covers sending the messages that it causes. The
+ * sender's network card transmits one message at a time, and is busy for a time that depends on the size.
  */
 export interface Costs extends MeasuredCosts {
-  /** Description for the conditions of a figure. */
+  /** A description of these costs, which is printed with each figure that uses them. */
   readonly described: string
-  /** CPU time for any other message. */
+  /** CPU time to receive a message of a kind that has no cost field of its own. */
   readonly messageUs: number
   /** CPU time for each byte of a value, wherever one is received. */
   readonly byteUs: number
@@ -38,22 +40,28 @@ interface MeasuredCosts {
   readonly ackUs: number
   /** CPU time of the tail to answer one version query. */
   readonly queryUs: number
-  /** CPU time of the asking replica to receive that answer. */
+  /** CPU time of a replica to receive the tail's answer to its version query. */
   readonly askUs: number
   /** Time of one disk sync, whatever its size. 0 means that entries are kept in memory only. */
   readonly syncUs: number
-  /** One-way latency between two machines of one site, without the time on the card. */
+  /**
+   * One-way latency between two machines of one site. It excludes the time that the network card needs to
+   * transmit the bytes.
+   */
   readonly latencyUs: number
   /** Speed of a network card. */
   readonly bytesPerUs: number
 }
 
 /**
- * CRAQ's machines on Emulab. The paper measured two rates of reads with chain replication: 20,552/s of 500
- * bytes and 2,275/s of 5,000 bytes. Both lie on the line `(60 + bytes) / 11.51` microseconds. So the limit
- * was not the CPU, but a card of 100 Mbit/s that sends 60 bytes more than the value. Its 5,514 writes/s cost
- * the head 181 us each, and its read on an idle chain takes 0.49 ms. The split of the remaining CPU time is
- * our guess.
+ * The costs on the machines of the CRAQ paper (the Emulab testbed), derived from its results:
+ * - Chain replication served 20,552 reads/s of 500 bytes, and 2,275 reads/s of 5,000 bytes. In both cases a
+ *   read takes `(60 + bytes) / 11.51` microseconds. So the bottleneck was not the CPU, but a network card of
+ *   100 Mbit/s that adds 60 bytes to each value.
+ * - The chain took 5,514 writes/s, so a write costs the head 181 us.
+ * - A read on an idle chain took 0.49 ms.
+ *
+ * How the remaining CPU time is divided among the events is our guess.
  */
 export const emulabCosts: Costs = {
   described:
@@ -96,7 +104,9 @@ export const chainReplicationCosts: Costs = {
   queries: 'shared',
 }
 
-/** Absent numbers are guessed, and the conditions of the figure say so. */
+/**
+ * The costs that were measured. A missing cost is replaced by a guess, and the figure's description says so.
+ */
 export type MeasuredNumbers = Partial<MeasuredCosts>
 
 /** Guesses for a small virtual machine with a modern CPU, where every message is one of a batch. */
@@ -143,8 +153,9 @@ export const readTimeUs = (costs: Costs, bytes: number): number =>
   Math.max(costs.readUs, (costs.headerBytes + bytes) / costs.bytesPerUs)
 
 /**
- * How many times faster these machines read than the paper's. Runs are shortened and loads are raised by this
- * factor, so that the figures show the same proportions.
+ * Returns how many times faster a machine with these costs serves reads than the CRAQ paper's machines. The
+ * simulation divides its durations and multiplies its request rates by this factor, so that the figures keep
+ * their shape.
  */
 export function pace(costs: Costs): number {
   const times = readTimeUs(emulabCosts, 500) / readTimeUs(costs, 500)

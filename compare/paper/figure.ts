@@ -20,7 +20,11 @@ interface Drawn extends Omit<Figure, 'source' | 'how' | 'series'> {
   readonly series: readonly { readonly name: string; readonly ours: Points; readonly paper?: Points }[]
 }
 
-/** A simulated figure. @param from - the paper, and the number of the figure there. */
+/**
+ * Builds the record of a figure that we have reproduced by simulation.
+ *
+ * @param from - the paper, and the number of the original figure in it.
+ */
 export function simulated(from: readonly [keyof typeof PAPERS, number], drawn: Drawn): Figure {
   const series = drawn.series.map((one) => ({ paper: null, ...one }))
   return { ...drawn, source: `${PAPERS[from[0]]}, figure ${from[1]}`, how: 'simulated', series }

@@ -1,6 +1,6 @@
 /**
- * The papers' figures, simulated with the real cores in virtual time, or with a small model where a figure is
- * not about a protocol.
+ * Reproduces the figures of the CRAQ and Chain Replication papers. Most figures run our real protocol code in
+ * a simulation. A figure that is not about a protocol uses a small model instead.
  */
 import type { Figure, Results } from '../results.ts'
 import { measuredNumbers } from './calibrate.ts'
@@ -40,8 +40,8 @@ interface PaperFiguresOptions {
   /** Fewer points, shorter runs: seconds instead of a minute. Default: false. */
   readonly quick?: boolean
   /**
-   * Costs of CRAQ's figures. Default: the paper's machines. Chain Replication's figures always use that
-   * paper's own costs.
+   * The CPU and network costs for simulating the CRAQ paper's figures. Default: those of that paper's
+   * machines. The figures of the Chain Replication paper always use the costs that it assumes.
    */
   readonly costs?: Costs
   /** Ids from `PAPER_FIGURES`. Default: all. */

@@ -14,7 +14,7 @@ interface Span {
   readonly pieceUs?: number
 }
 
-/** Collects what clients see within a span of virtual time. */
+/** Records the throughput and the latencies of simulated clients during a period of simulated time. */
 export class Meter {
   readonly fromUs: number
   readonly untilUs: number
@@ -27,7 +27,10 @@ export class Meter {
     this.#pieceUs = pieceUs
   }
 
-  /** Begins a load, and measures it until the span is over. */
+  /**
+   * Calls `begin` to start the clients, and runs the simulation until the measurement period (`span`) is
+   * over.
+   */
   static measure(scheduler: Scheduler, span: Span, begin: (meter: Meter) => void): Meter {
     const meter = new Meter(scheduler.nowUs, span)
     begin(meter)

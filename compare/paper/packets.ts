@@ -12,7 +12,10 @@ export const LISTENER = 'store'
 export interface Packet {
   readonly chain: ChainId
   readonly event: ReplicaEvent
-  /** Number of version queries or version replies whose cost this packet carries. */
+  /**
+   * The factor for this packet's CPU and network costs, usually 1. To imitate the CRAQ paper, which sends one
+   * version query per read, a shared query and its reply are charged once for each read that they serve.
+   */
   readonly weight: number
 }
 

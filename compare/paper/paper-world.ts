@@ -26,8 +26,8 @@ interface PaperWorldOptions {
    */
   readonly clientTimeoutUs?: number
   /**
-   * Interval of the replicas' ticks. If null, replicas tick only for a while after each change of a chain.
-   * That is enough if servers fail but no messages are lost.
+   * Interval of the timer events (ticks) that replicas receive. If null, replicas get ticks only for a while
+   * after each change of a chain. That is enough if servers fail but no messages are lost.
    */
   readonly tickUs?: number | null
 }

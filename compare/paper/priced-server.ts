@@ -1,4 +1,7 @@
-/** A server of the papers' figures: bare replicas of one or many chains in one simulated process. */
+/**
+ * A simulated server for the papers' figures. It hosts replicas of one or many chains. They run only the
+ * protocol code, without the rest of a real server.
+ */
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -11,7 +14,7 @@ import { BareReplica } from '../../sim/server/bare-replica.ts'
 import type { Costs } from './costs.ts'
 import { type Answer, LISTENER, type Packet } from './packets.ts'
 
-/** The parts of its world that a server uses. */
+/** The parts of the simulation that a server uses. */
 interface Surroundings {
   readonly network: Network
   readonly costs: Costs
@@ -45,7 +48,7 @@ export class PricedServer {
       this.hosted((payload as Packet).chain).take(payload as Packet, from)
     process.start(() => {
       this.#hosted.clear()
-      const events = { onPayload, onDown: () => {} } // the papers' servers die silently
+      const events = { onPayload, onDown: () => {} } // as in the papers, a broken connection is not reported
       this.transport = new SimTransport({ network, process, listener: LISTENER, listens: true, events })
       if (tickUs === null) return
       process.timers.every(tickUs / 1000, () => {
@@ -71,7 +74,9 @@ export class PricedServer {
   }
 }
 
-/** A replica whose iterations, syncs and messages happen in the virtual time of its server. */
+/**
+ * A replica in the simulation. Its event handling, disk syncs and messages take simulated time on its server.
+ */
 class PricedReplica extends BareReplica<MemoryStore> {
   readonly #chain: ChainId
   readonly #server: PricedServer
@@ -79,7 +84,7 @@ class PricedReplica extends BareReplica<MemoryStore> {
   readonly #clients = new Map<RequestId, string>()
   /** The packet that is being handled. */
   #packet: Packet | null = null
-  /** Messages to send at the end of the iteration. */
+  /** Messages to send when the current batch of events (one iteration of the event loop) has been handled. */
   readonly #outgoing: { readonly to: string; readonly payload: Packet | Answer }[] = []
   #eventsInIteration = 0
   #isGathering = false
@@ -107,8 +112,8 @@ class PricedReplica extends BareReplica<MemoryStore> {
   }
 
   /**
-   * Ends the current iteration, if it had events. The next iteration takes only the events that are queued
-   * now.
+   * Ends the current batch of events (one iteration of the event loop), unless it is empty. The next batch
+   * consists of the events that are in the server's queue now.
    */
   #nextIteration(): void {
     this.#isGathering = this.#eventsInIteration > 0
@@ -125,7 +130,10 @@ class PricedReplica extends BareReplica<MemoryStore> {
       this.#server.transport?.send(to, payload, 'result' in payload)
   }
 
-  /** Only one sync runs at a time. Records that are logged meanwhile share the next one. */
+  /**
+   * Syncs the log to the simulated disk. Only one sync runs at a time. Records that are logged meanwhile are
+   * covered together by the next sync (group commit).
+   */
   #sync(): void {
     const { process, world } = this.#server
     const upTo = this.log.lastPosition

@@ -35,7 +35,9 @@ export function contestBars(contest: Contest): BarChart {
   }
 }
 
-/** Groups the points into one series for each system and read mode. */
+/**
+ * Groups the measurements into one line of the chart for each system and read mode (such as "any replica").
+ */
 function seriesOf(
   results: Results,
   points: readonly Point[],
@@ -61,7 +63,8 @@ function seriesOf(
 
 export function ratioChart(results: Results): LineChart {
   const points = pointsOf(results, 'read-ratio')
-  // The write-only load is measured only once per system. Copy that point into the series of each read mode.
+  // A load without reads is measured only once per system, because the read mode does not affect it. The
+  // chart has a line for each read mode, so copy that measurement into each of them.
   const shared = points.flatMap((point) => {
     if (readShare(point.workload) > 0) return [point]
     const ways = new Set(points.filter(({ system }) => system === point.system).map(({ variant }) => variant))
@@ -85,7 +88,10 @@ interface Sweep {
   readonly kind?: Axis['kind']
 }
 
-/** Throughput against `x` of one kind of workload. */
+/**
+ * Builds a chart of one workload's throughput against the value that the experiment varies, such as the
+ * number of replicas.
+ */
 export function sweepChart(results: Results, sweep: Sweep): LineChart {
   const { experiment, workload, name, kind = 'steps' } = sweep
   const points = pointsOf(results, experiment).filter(
@@ -127,7 +133,10 @@ export function sizeChart(results: Results, workload: 'reads' | 'writes'): LineC
   }
 }
 
-/** Drops series that have a single point, which comes from another experiment, unless no series has more. */
+/**
+ * Drops the lines that have only one point, because such a point comes from another experiment. If all lines
+ * have only one point, they are all kept.
+ */
 function withoutStrays(series: Series[]): Series[] {
   const isLine = ({ points }: Series) => points.length > 1
   return series.some(isLine) ? series.filter(isLine) : series

@@ -168,7 +168,10 @@ function markdown(results: Results, pictures: readonly Picture[]): string {
   return `${parts.join('\n\n')}\n`
 }
 
-/** Warns of the points at which the load generator, and not the store, may have been the bottleneck. */
+/**
+ * Returns a warning about the measurements in which the load generator, and not the store, may have been the
+ * bottleneck.
+ */
 function saturationNote(results: Results): string[] {
   const saturated = results.points.filter((point) => (clientShareOf(point)?.median ?? 0) > 0.9)
   if (saturated.length === 0) return []

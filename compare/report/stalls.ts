@@ -5,7 +5,7 @@ import { medianOf } from '../statistics.ts'
 import { pointsOf, titleOf } from '../summary.ts'
 import { WRITES_MEANWHILE } from '../workloads.ts'
 
-/** A system stalls while it gives fewer answers than this share of the usual number. */
+/** A system counts as stalled while its throughput is below this fraction of its usual throughput. */
 const STALL_SHARE = 0.05
 /** Shorter stalls are ignored as noise, because a time bucket is 100 ms long. */
 const STALL_MS_MIN = 250
@@ -22,7 +22,10 @@ export const stallRows = (results: Results): string[][] =>
     stallText(writesBeside(results, reads)),
   ])
 
-/** Returns one point for each failure: the point that measured the reads. */
+/**
+ * Returns the measurement of the reads for each killed process. The writes are a separate measurement (see
+ * `writesBeside`).
+ */
 export function failurePoints(results: Results): Point[] {
   return pointsOf(results, 'failure').filter(
     (point) => !point.workload.name.endsWith(WRITES_MEANWHILE) && stallMs(point) !== null,

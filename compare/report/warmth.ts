@@ -1,4 +1,7 @@
-/** The tables that show how long each system was warmed, and what it did in its first minute. */
+/**
+ * Builds two tables of the report: how long each system's warm-up took, and how it performed in the first
+ * minute after its start.
+ */
 import { latencyText, microsText, rateText } from '../../runtime/number-text.ts'
 import type { Results } from '../results.ts'
 import { medianOf } from '../statistics.ts'
@@ -6,7 +9,10 @@ import { nameOf, pointsOf } from '../summary.ts'
 
 export const WARM_UP_HEAD = ['', 'operation', 'warmed for', 'CPU at first', 'CPU at last', 'measured for']
 
-/** Lists the warm-ups of the headline's first round, except for loads with only one operation in flight. */
+/**
+ * Returns a table row for each warm-up in the first round of the basic experiment (`headline`). Loads with
+ * only one operation in flight are left out.
+ */
 export const warmUpRows = (results: Results): string[][] =>
   pointsOf(results, 'headline').flatMap((point) => {
     const { system, workload, loop, runs } = point
@@ -24,7 +30,7 @@ export const warmUpRows = (results: Results): string[][] =>
     ]
   })
 
-/** Spans of the first minute, in seconds. */
+/** The table's columns: periods within the first minute after a system's start, in seconds. */
 const SPANS = [
   [0, 2],
   [2, 10],

@@ -48,7 +48,10 @@ interface Flavour {
 
 const CRAQ_WAYS = [strong('any replica', 'spread'), stale('any replica, eventual')]
 
-/** Titles and read modes that override the defaults from a protocol's declaration. */
+/**
+ * Titles and read modes for particular replication protocols. They override the defaults that `flavourOf`
+ * derives from `PROTOCOLS`.
+ */
 const DETAILS: Partial<Record<Replication, Partial<Flavour>>> = {
   craq: { title: 'Catenary, CRAQ', ways: CRAQ_WAYS },
   chain: { title: 'Catenary, chain replication' },
@@ -70,7 +73,7 @@ function flavourOf(protocol: Replication): Flavour {
   return { title: `Catenary, ${protocol}`, says: summary, protocol, ways: [way], ...DETAILS[protocol] }
 }
 
-/** CRAQ with an option that is off by default. */
+/** Further configurations to measure. Each is CRAQ with one server option that is off by default. */
 const VARIANTS = {
   nats: {
     title: 'Catenary over NATS',

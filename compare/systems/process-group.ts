@@ -19,7 +19,8 @@ export class PeerGroup {
   /** @throws the error of the first process that fails. The other processes are then stopped. */
   async start(): Promise<void> {
     try {
-      // Launch one at a time. A process that was launched while another failed would be left running.
+      // Launch the processes one at a time. If they were launched in parallel and one failed, another could
+      // start after the cleanup and be left running.
       for (const process of this.processes) await process.launch()
       await Promise.all(this.processes.map((process) => process.ready(this.#readyMs)))
     } catch (error) {

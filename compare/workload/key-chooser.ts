@@ -52,12 +52,16 @@ export function drawKeys(
  * records.
  */
 export const SCRAMBLED_ITEMS = 10_000_000_000
-/** The zeta sum for `SCRAMBLED_ITEMS` items and the default constant, copied from YCSB. */
+/**
+ * The sum of 1 / i^0.99 for i from 1 to `SCRAMBLED_ITEMS`, which normalizes the zipfian probabilities. The
+ * value is copied from YCSB.
+ */
 export const SCRAMBLED_ZETA = 26.46902820178302
 
 /** YCSB's scrambled zipfian: popular items are spread over all records by a hash. */
 export function scrambledZipfian(recordCount: number, constant = ZIPFIAN_CONSTANT): (rng: Rng) => number {
-  // As in YCSB, the upper bound is inclusive, so there is one more item than the zeta sum was computed for.
+  // YCSB's upper bound is inclusive, so it draws from `SCRAMBLED_ITEMS + 1` items, although its precomputed
+  // sum (zeta) is for one item fewer. We do the same.
   const known = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZETA } : {}
   const zipfian = new Zipfian(SCRAMBLED_ITEMS + 1, { constant, ...known })
   const hash: Hash64 = { high: 0, low: 0 }

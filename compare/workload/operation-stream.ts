@@ -4,7 +4,10 @@ import { keyName } from './fnv-hash.ts'
 import { type DrawKey, drawKeys } from './key-chooser.ts'
 import type { Rng } from './zipfian.ts'
 
-/** Several values alternate, so that a store that notices equal values gains nothing. */
+/**
+ * The number of different values that writes use in turn. With a single value, a store that detects unchanged
+ * values would have an advantage.
+ */
 const VALUES = 8
 /** Operations are cached only for this many records. A cache for ten million would take gigabytes. */
 const KEPT_MAX = 1_000_000
@@ -48,7 +51,8 @@ export class OperationStream {
       throw new RangeError(`${workload.name}: the shares add up to ${sum}, not to 1`)
     this.#recordCount = recordCount
     this.#nextInsert = recordCount
-    // YCSB allows for twice the expected inserts. Its workload files have as many operations as records.
+    // Estimate the number of inserts as YCSB does: twice the inserts' share of all operations. Its workload
+    // files have as many operations as records, so `recordCount` stands for the number of operations.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
     this.#draw = drawKeys(workload.keys, { recordCount, insertsExpected })
     this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, rng))

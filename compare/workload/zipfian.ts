@@ -35,7 +35,7 @@ export class Zipfian {
   readonly #constant: number
   readonly #alpha: number
   readonly #zetaTwo: number
-  /** A draw below this is item 1, unless it is item 0. */
+  /** The sum of the weights of items 0 and 1. A scaled random number from 1 up to this sum selects item 1. */
   readonly #second: number
   #count: number
   #zeta: number

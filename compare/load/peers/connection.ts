@@ -39,7 +39,9 @@ export interface Driver {
   onTick?(): void
 }
 
-/** The part of a connection that its driver sees. */
+/**
+ * The interface through which a driver, which encodes and parses one store's protocol, uses its connection.
+ */
 export interface Wire {
   readonly out: ByteQueue
   ready(): void
@@ -139,7 +141,8 @@ export class Connection implements Wire {
   }
 
   /**
-   * Sends after the callbacks of all readable sockets have run, so that their new requests share the write.
+   * Schedules one socket write for the end of this event-loop iteration. By then the replies on all sockets
+   * have been handled, so all requests that they have triggered share that write.
    */
   flushSoon(): void {
     if (this.#flushIsDue) return

@@ -45,7 +45,7 @@ export class EtcdDriver implements Driver {
   readonly #rangeHeaders: Uint8Array
   readonly #putHeaders: Uint8Array
   readonly #message = new ByteQueue()
-  /** Streams whose answer has begun. */
+  /** The ids of the HTTP/2 streams on which a response has begun to arrive. */
   readonly #answered = new Set<number>()
   #unsent: Unsent[] = []
   #window = WINDOW_DEFAULT

@@ -9,7 +9,8 @@ import { RedisDriver } from './redis-driver.ts'
 import { ZooKeeperDriver } from './zookeeper-driver.ts'
 
 /**
- * While no member is up, operations fail after this time and not at once. Otherwise a closed loop would spin.
+ * While no server of the store is up, operations fail after this delay and not at once. Otherwise the load
+ * generator, which sends a new operation whenever one ends, would run in a busy loop.
  */
 const REFUSAL_MS = 10
 const POLL_MS = 5
@@ -64,7 +65,7 @@ function connectionsTo(
   dial: (endpoint: string, driverOf: (wire: Wire) => Driver) => Connection,
 ): Connections {
   switch (spec.kind) {
-    // One connection to each member, as etcd's own benchmark spreads its clients.
+    // Open one connection to each etcd server. etcd's own benchmark spreads its clients in the same way.
     case 'etcd': {
       const serializable = spec.reads === 'serializable'
       const all = spec.endpoints.map((authority) =>

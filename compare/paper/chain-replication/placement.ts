@@ -1,7 +1,7 @@
 /**
- * Chain Replication's figure 7: how long it takes until some volume has no replica left, for several ways to
- * place and recover replicas. No protocol takes part: servers fail at random, come back empty, and volumes
- * are copied.
+ * Reproduces figure 7 of the Chain Replication paper: the time until some volume (a group of objects on one
+ * chain) has no replica left. It compares several ways to place and recover replicas. No protocol runs here.
+ * Servers fail at random and come back empty, and their volumes are then copied again.
  */
 
 import { Rng } from '../../../sim/kernel/rng.ts'

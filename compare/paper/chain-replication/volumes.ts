@@ -1,4 +1,7 @@
-/** Chain Replication's figures 5 and 6: many volumes on many servers, each a chain of its own. */
+/**
+ * Reproduces figures 5 and 6 of the Chain Replication paper. Objects are grouped into many volumes, and each
+ * volume has its own chain. The chains are spread over many servers.
+ */
 
 import { asChainId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import type { Figure } from '../../results.ts'
@@ -140,7 +143,10 @@ function changes(seen: Points): { readonly short: string; readonly repaired: str
   }
 }
 
-/** There are fewer clients than servers, so that requests rarely queue behind each other. */
+/**
+ * The number of clients in a light load. It is lower than the number of servers, so that requests rarely
+ * queue behind each other.
+ */
 const FEW = 5
 
 function cr6Of(options: FigureOptions, name: 'queries' | 'updates', why: string): Figure {

@@ -17,16 +17,16 @@ interface ChainLoad {
   readonly writesPerSecond: number
   readonly bytes: number
   /**
-   * Length of the measurement on the paper's machines. It is shorter on machines that handle as many events
-   * in less time.
+   * Length of the measurement with the costs of the paper's machines. For faster machines it is shortened in
+   * proportion (see `pace`), so that about as many events are simulated.
    */
   readonly measureMs: number
   readonly seed?: number
 }
 
 /**
- * The paper's readers keep about this many reads in flight for each of three replicas: 59,882 reads a second
- * that take 1.49 ms each (its figures 4 and 9).
+ * The number of reads in flight per replica, derived from the CRAQ paper's figures 4 and 9. Three replicas
+ * served 59,882 reads a second at 1.49 ms each, so about 90 reads were in flight.
  */
 export const READS_PER_REPLICA = 30
 
@@ -50,7 +50,10 @@ export function formedChain(options: {
   return world
 }
 
-/** Measures a chain. The meter has the kinds `read` (all), `clean`, `dirty` and `write`. */
+/**
+ * Runs the load on one chain and measures it. The returned `Meter` has results for `read` (all reads),
+ * `clean` and `dirty` (reads of a clean or a dirty object), and `write`.
+ */
 export function measureChain(load: ChainLoad): Meter {
   const { costs, length, bytes, readers, seed = 1 } = load
   const world = formedChain({ costs, length, bytes, seed })

@@ -36,8 +36,8 @@ function failAndReturn(world: PaperWorld): void {
 const STORY = `one server is killed at ${KILLED_S} s, dropped from the chain when its session of ${SESSION_S} s has ended, started anew with an empty disk at ${KILLED_S + RESTARTED_S} s`
 
 /**
- * Slows the simulation down twentyfold, which saves events. The figure shows only the percentage of reads
- * that remains, and that does not depend on the rate.
+ * The factor that makes the simulated machines twenty times slower than the paper's, so that there are fewer
+ * events to simulate. The figure is not affected, because it shows reads as a percentage of their usual rate.
  */
 const slower = (options: FigureOptions) => Math.round(20 * pace(options.costs))
 

@@ -11,7 +11,7 @@ const SMALL = 500
 const LARGE = 5000
 const LENGTHS = [3, 5, 7]
 
-/** The paper's medians (its figures 4 and 5). */
+/** The median reads per second that the CRAQ paper reports for 3, 5 and 7 replicas (its figures 4 and 5). */
 const PAPER_READS: Points = [
   [3, 59_882],
   [5, 99_466],
@@ -174,7 +174,10 @@ export const craq7 = (options: FigureOptions): Figure =>
     ],
   })
 
-/** Write rate at which the paper's two numbers are drawn. */
+/**
+ * The x position, in writes per second, at which our figure 8 draws the CRAQ paper's values for clean and
+ * dirty reads.
+ */
 const PAPER_SATURATED = 250
 
 export function craq8(options: FigureOptions): Figure {
