@@ -33,9 +33,9 @@ export interface StudentReplica {
   onPut(request: number, key: string, value: string): void
   onGet(request: number, key: string): void
   onMessage(from: string, message: unknown): void
-  /** The requests of the puts that the replica holds, oldest first. */
+  /** Returns the request ids of the puts that the replica has stored, oldest first. */
   log(): readonly number[]
-  /** The versions that the board shows in the replica's box. They are not graded. */
+  /** Returns the stored versions, which the page of `catenary lab board` displays. They are not graded. */
   versions?(): readonly Version[]
 }
 

@@ -14,14 +14,21 @@ interface Pair {
   readonly follower: readonly LogEntry[]
 }
 
-/** The state of both members between two steps. */
+/**
+ * The logs of the leader and the follower between two steps, with the leader's `nextIndex` and the message in
+ * flight.
+ */
 export interface BackupMoment extends Pair {
   readonly nextIndex: number
   /** The message that is in flight. There is at most one. */
   readonly waiting: { readonly move: Move & { readonly type: 'deliver' }; readonly text: string } | null
 }
 
-/** The three cases of fast log backup from the lecture, and one case in which the logs already agree. */
+/**
+ * Pairs of logs, each written as the terms of its entries. The first three are the lecture's examples of a
+ * Raft leader that searches backwards for the point where the logs agree. In the last pair the logs are
+ * already equal.
+ */
 export const CASES = [
   { leader: [4, 6, 6, 6], follower: [4, 5, 5] },
   { leader: [4, 6, 6, 6], follower: [4, 4, 4] },
@@ -139,8 +146,11 @@ function messageAt(leader: readonly LogEntry[], nextIndex: number): AppendEntrie
 }
 
 /**
- * Returns the maximum number of round trips. It allows one refusal for each term that only the follower has,
- * one for a log that is too short, one for a shared term that is longer in one log, and the final success.
+ * Returns how many round trips the student's leader may need to repair the follower's log:
+ * - one refusal for each term that only the follower has,
+ * - one refusal if the follower's log is too short,
+ * - one refusal if one log has more entries of a term that both have,
+ * - and the final success.
  */
 function roundsAllowed({ leader, follower }: Pair): number {
   const shared = sharedLength(leader, follower)

@@ -1,4 +1,7 @@
-/** The runs of labs 1 to 3. A seed chooses every move, and the same seed gives the same run. */
+/**
+ * Generates the random test runs for labs 1 to 3. A seed chooses every event, such as a request, a delivery
+ * or a crash, so the same seed gives the same run.
+ */
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { PropertyId } from './properties.ts'
 import type { Student } from './protocol.ts'
@@ -7,7 +10,10 @@ import { World } from './world.ts'
 
 const OPERATIONS = [1, 2, 3, 4, 6, 8, 12]
 const CLIENTS = 3
-/** The time to shorten a run grows with the square of its length. */
+/**
+ * A failed run with more steps than this is not shrunk, because the time to shrink a run grows with the
+ * square of its length.
+ */
 const SHORTENED_STEPS_MAX = 100
 
 export const chainRuns = (student: Student, seeds: number): (() => Promise<RunRecord>)[] =>
@@ -38,8 +44,8 @@ export async function randomRun(
   }
   const next = (): Move | undefined => {
     const { arrivals, changes, config } = world
-    // In lab 3, each new epoch allows more requests, so that every reconfiguration overlaps with some
-    // requests.
+    // In lab 3, release the requests gradually: each new epoch allows some more. Otherwise all requests could
+    // be finished before the chain is reconfigured.
     const allowed = student.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
     const choices = [
       ...arrivals.filter((move) => isOnTime(move, config.epoch)),
@@ -53,7 +59,8 @@ export async function randomRun(
   }
   await world.start()
   await runFrom(next())
-  // The run ends by reading every key, and writing and reading one again, one request at a time.
+  // At the end, check that the chain still works: read every key, then write one key and read it again. These
+  // requests are sent one at a time.
   const served = (type: Move['type']) =>
     world.requests.filter((move) => move.type === type && world.mustServe(move))
   for (const move of [...served('get'), served('put').at(-1), served('get').at(-1)]) await runFrom(move)
@@ -81,7 +88,7 @@ function delays(rng: Rng): (move: Move, epoch: number) => boolean {
   }
 }
 
-/** Shrinks a failed run: removes every move that is not needed to violate the property. */
+/** Shrinks a failed run: removes every event (move) that is not needed to violate the property. */
 export async function shorten(student: Student, property: PropertyId, found: Violation): Promise<Violation> {
   if (found.steps.length > SHORTENED_STEPS_MAX) return found
   let shortest = found

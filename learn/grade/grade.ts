@@ -1,4 +1,7 @@
-/** Grades a student's code in many runs. Each property gets its own result. */
+/**
+ * Grades a student's code in many test runs. Each graded property, such as linearizability, passes or fails
+ * separately.
+ */
 import type { Verdict } from '../../sim/checker/verdict.ts'
 import { LABS, type LabNumber } from './contract.ts'
 import { backupRuns } from './grade-backup.ts'
@@ -57,7 +60,8 @@ export async function gradeStudent(
   }
   if (lab !== 4 && runs === planned.length)
     for (const [id, violation] of shortest) shortest.set(id, await shorten(student, id, violation))
-  // Code that does nothing violates hardly any property, and must not earn points for that.
+  // If fewer than half of the runs were completed, the properties do not count as passed. Otherwise code that
+  // does nothing would earn points, because it violates hardly any property.
   const unproven =
     complete * 2 < planned.length
       ? `only ${complete} of ${planned.length} runs did their work to the end`

@@ -26,9 +26,12 @@ export type Effect =
   | { readonly type: 'next-index'; readonly nextIndex: number }
   | { readonly type: 'error'; readonly text: string }
 
-/** Everything that a replica did in response to one event. */
+/** Everything that a student's replica did in response to one event. This is called a turn. */
 export interface Turn {
-  /** The last effect is the one that ended the turn. */
+  /**
+   * The replica's outputs, such as messages and replies. The last one marks the end of its response to the
+   * event.
+   */
   readonly effects: readonly Effect[]
   /** The lines that the replica printed to its console. */
   readonly printed: readonly string[]

@@ -3,7 +3,10 @@ import type { Verdict } from '../../sim/checker/verdict.ts'
 import type { PropertyId } from './properties.ts'
 import { type Effect, endsTurn, type Turn } from './protocol.ts'
 
-/** One event at one replica. The grader chooses it at random, or a student chooses it on the board. */
+/**
+ * A move is one event at one replica. The grader chooses it at random, or a student chooses it on the page of
+ * `catenary lab board`.
+ */
 export type Move = { readonly at: string } & (
   | { readonly type: 'put' | 'get'; readonly key: string }
   | { readonly type: 'deliver'; readonly from: string }
@@ -11,14 +14,17 @@ export type Move = { readonly at: string } & (
   | { readonly type: 'config' | 'join' }
 )
 
-/** A run of lab 4 begins with the choice of the two logs. `pair` counts the grader's cases from 0. */
+/**
+ * An event that a student can choose on the page. Besides the usual events there is `logs`, which starts a
+ * run of lab 4. Its `pair` is the index of the test case that provides the leader's and the follower's logs.
+ */
 export type BoardMove = Move | { readonly type: 'logs'; readonly at: 'leader'; readonly pair: number }
 
 export interface Step {
   readonly text: string
-  /** Null for the start of a run. */
+  /** The event that this step executed, or null for the first step, which starts the run. */
   readonly move: BoardMove | null
-  /** The replica's effects, in words. */
+  /** Descriptions of what the replica did in this step, such as sending a message or answering a client. */
   readonly effects: string[]
   readonly printed: string[]
 }
@@ -60,8 +66,10 @@ export class RunRecord {
   }
 
   /**
-   * Records a replica's output. @returns its last effect, or null if that effect has another type than
-   * `type`.
+   * Records what a replica printed while it handled one event, and checks that its response ended with an
+   * output of the expected `type`.
+   *
+   * @returns that output. Otherwise it records a violation and returns null.
    */
   endOf<Type extends Effect['type']>(who: string, turn: Turn, type: Type): (Effect & { type: Type }) | null {
     this.steps.at(-1)?.printed.push(...turn.printed.map((line) => `${who} prints: ${line}`))

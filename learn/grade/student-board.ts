@@ -1,7 +1,7 @@
 /**
- * The backend of the page of `catenary lab board`. The page keeps a list of moves, and each request replays
- * them from the start. So the page can step back, and can repeat the moves with a changed file in any
- * language.
+ * The backend of the page of `catenary lab board`. The page keeps the list of events (moves) that the student
+ * has chosen, and each request replays them from the start. So the page can step back, and can repeat the
+ * same events after the student has edited the file, whatever its language.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Request } from './clients.ts'
@@ -14,7 +14,7 @@ import { PROPERTIES } from './properties.ts'
 import type { BoardMove, RunRecord, Step } from './run-record.ts'
 import { World, type WorldNode } from './world.ts'
 
-/** The state after some moves. */
+/** The state of the student's replicas after the events (moves) that the page has sent. */
 export type BoardState = ChainState | BackupState
 
 export interface ChainState extends RunState {
@@ -24,12 +24,15 @@ export interface ChainState extends RunState {
 }
 
 export interface BackupState extends RunState {
-  /** Null until the logs are chosen. */
+  /** The state of the two Raft logs. Null until the student has chosen a pair of logs. */
   readonly moment: BackupMoment | null
 }
 
 interface RunState {
-  /** The start, and a step for each move up to the first one that was not possible. */
+  /**
+   * One step for the start of the run, and one for each replayed event. The replay stops at the first event
+   * that is no longer possible.
+   */
   readonly steps: readonly Step[]
   readonly possible: readonly BoardMove[]
   readonly violations: readonly { readonly text: string; readonly detail: string; readonly step: number }[]
@@ -52,7 +55,10 @@ export class StudentBoard {
   #queue: Promise<unknown> = Promise.resolve()
   #seed = 0
 
-  /** @param seeds - the number of runs of each size for the grade. Default: the grader's number. */
+  /**
+   * @param seeds - how many random runs the grading makes for each number of requests. Default: as in
+   * `gradeStudent`.
+   */
   constructor(load: () => Promise<LoadedStudent>, seeds?: number) {
     this.#seeds = seeds
     this.#load = load
@@ -79,7 +85,7 @@ export class StudentBoard {
       if (type === 'load') return (await gradeStudent(await this.open(), this.#seeds)).grade
       const student = this.#student ?? (await this.open())
       if (type === 'random' && student.lab === 4) {
-        // The last cases have the longest logs.
+        // Pick test cases from the end of the list, because the last ones have the longest logs.
         const runs = backupRuns(student)
         return (await runs.at(-(++this.#seed % runs.length))?.())?.steps ?? []
       }
@@ -108,7 +114,10 @@ async function replay(world: World, moves: readonly unknown[]): Promise<BoardSta
   }
 }
 
-/** Lab 4 has only one message in flight at a time, so the first move determines the whole run. */
+/**
+ * Replays a run of lab 4. It has only one message in flight at a time, so the first move, which chooses the
+ * two logs, determines the whole run.
+ */
 async function replayBackup(student: LoadedStudent, moves: readonly unknown[]): Promise<BackupState> {
   const runs = backupRuns(student)
   const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()

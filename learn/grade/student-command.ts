@@ -63,7 +63,8 @@ function withoutTypes(path: string, directory: string): string {
     })
   const emitted = () => readdirSync(directory).find((name) => /\.[mc]?js$/.test(name))
   let { stdout } = run(['--noCheck', '--ignoreConfig'])
-  // TypeScript before version 6 does not have this option, and does not need it.
+  // If nothing was emitted, try again without the extra options. TypeScript before version 6 does not know
+  // `--ignoreConfig`, and does not need it.
   if (emitted() === undefined) stdout = run([]).stdout
   const made = emitted()
   // The compiler emits a script even for a file with syntax errors, so look for their codes: 1000 to 1999.

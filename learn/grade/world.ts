@@ -1,7 +1,7 @@
 /**
  * A small simulated network of a student's replicas, with FIFO links, one crash, and reconfigurations. It
- * advances one move at a time. All properties are checked after each move, so a manual run gets the same
- * checks as a run of the grader.
+ * advances by one event (a move) at a time. All graded properties are checked after each event, so a run that
+ * a student steps through by hand gets the same checks as a run of the grader.
  */
 import { unreachable } from '../../protocol/invariants.ts'
 import { check } from '../../sim/checker/check.ts'
@@ -66,7 +66,10 @@ export class World {
     return moves.filter((move) => this.#student.lab === 3 || this.mustServe(move))
   }
 
-  /** The crash and the join of lab 3, if they can still happen. */
+  /**
+   * The membership changes that are possible now. Only lab 3 has any: one crash of a replica, and one join of
+   * a new replica.
+   */
   get changes(): Move[] {
     const { members, joining } = this.config
     if (this.#student.lab !== 3 || joining !== null) return []
@@ -262,7 +265,8 @@ export class World {
     })
     if (verdict.conclusion !== 'not-linearizable') return
     const reason = verdict.parts.find((part) => part.reason !== null)?.reason
-    // The checker names an operation by its times, which a student would mistake for steps.
+    // The checker's message identifies operations by their start and end times, which a student would mistake
+    // for step numbers. Replace the times with request ids.
     const named = reason?.replace(
       /\(process \w+, \D*(\d+)[^)]*\)/g,
       (_, call) => `(#${this.clients.requests.find((request) => request.call === Number(call))?.id})`,

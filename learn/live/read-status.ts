@@ -69,7 +69,10 @@ function coordinatorAnswer(status: CoordinatorStatus, address: string): Coordina
   }
 }
 
-/** The page draws every protocol as a chain, with zeros for what a protocol does not have. */
+/**
+ * Converts a replica's status for the page, which draws every replication protocol as a chain. Fields that a
+ * protocol does not report, such as `dirty`, become 0, false or null.
+ */
 function liveReplica(replica: ReplicaStatus): LiveReplica {
   const { chain, role, epoch, serving, keys, waitingReads, counters } = replica
   return {

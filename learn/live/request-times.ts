@@ -1,4 +1,7 @@
-/** Computes rates and latencies from two readings of a server's histograms, which only grow. */
+/**
+ * Computes request rates and latencies from a server's latency histograms. These count all requests since the
+ * server's start, so two readings are subtracted.
+ */
 import { type DataServerStatus, LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
 import type { LiveRates } from './snapshot.ts'
 
@@ -12,7 +15,7 @@ export interface RequestTimes {
 const READS = new Set(['get', 'scan'])
 
 export function requestTimesOf({ requests }: Pick<DataServerStatus, 'requests'>): RequestTimes {
-  // Opening a session is a client's own housekeeping, and no write of a key.
+  // Do not count `open-session` as a write. Clients send it for their own bookkeeping, and it changes no key.
   const writes = requests.filter(({ operation }) => !READS.has(operation) && operation !== 'open-session')
   return { reads: sumOf(requests.filter(({ operation }) => READS.has(operation))), writes: sumOf(writes) }
 }
@@ -48,7 +51,10 @@ const sumOf = (all: readonly Buckets[]): Buckets => ({
   atMost: LATENCY_BOUNDS_MS.map((_, i) => all.reduce((sum, { atMost }) => sum + (atMost[i] ?? 0), 0)),
 })
 
-/** Interpolates within a bucket, as if it were evenly filled. Null: there were no requests. */
+/**
+ * Estimates a latency percentile from a histogram. It assumes that the latencies within a bucket are evenly
+ * spread. Returns null if there were no requests.
+ */
 function percentileMs({ count, atMost }: Buckets, share: number): number | null {
   if (count <= 0) return null
   const rank = count * share

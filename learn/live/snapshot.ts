@@ -22,7 +22,9 @@ export interface LiveChain {
   readonly slots: readonly SlotRange[]
   /** True for a removed chain. Servers still report such chains, but a snapshot leaves them out. */
   readonly removed?: boolean
-  /** The move of slots in which the chain takes part. */
+  /**
+   * The transfer of hash slots (groups of keys) from one chain to another, if this chain takes part in one.
+   */
   readonly moving: { readonly from: string; readonly to: string; readonly slots: readonly SlotRange[] } | null
 }
 

@@ -98,8 +98,9 @@ function chainChanges(old: LiveChain | undefined, now: LiveChain, servers: reado
     ({ server, serving }) =>
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
-  // A member can start and finish leaving between two polls. If it still has a lease, its session has not
-  // expired.
+  // Find out whether a removed member left on purpose or lost its session. Its `leaving` flag is not enough,
+  // because it can start and finish leaving between two polls. But if it still has a lease, its session
+  // cannot have expired.
   const hasLease = (server: string) =>
     servers.some(({ name, leaseMs, isLate }) => name === server && leaseMs > 0 && !isLate)
   const causes = [

@@ -65,7 +65,7 @@ export class ClusterWatch {
   readonly #known = new Map<string, Known>()
   /** The number of consecutive timeouts of each address. */
   readonly #misses = new Map<string, number>()
-  /** The histograms of the servers that answered at the last look. */
+  /** The latency histograms of the servers that answered the previous poll, and the time of that poll. */
   #reading = { atMs: 0, times: new Map<string, RequestTimes>() }
   /** A store client that polls the servers whose http addresses were not given. */
   #client: Client | null = null
@@ -98,8 +98,9 @@ export class ClusterWatch {
   }
 
   /**
-   * Finds out which addresses are http listeners. If no address answers as a client port, all are assumed to
-   * be http listeners, possibly of processes that are down.
+   * Finds out which of the given addresses are http listeners and which are client ports. An address that
+   * does not answer over http is tried as a client port. If none of those answers either, all addresses are
+   * assumed to be http listeners, possibly of processes that are down.
    */
   async attach(): Promise<void> {
     const { addresses } = this.#options
@@ -211,7 +212,8 @@ export class ClusterWatch {
     const misses =
       answer.isLate === true ? (this.#misses.get(address) ?? 0) + 1 : read === null ? MISSES_MAX : 0
     this.#misses.set(address, misses)
-    // One late answer proves nothing, and must not look like a failure.
+    // Up to `MISSES_MAX - 1` timeouts in a row do not count as a failure, because the process may only be
+    // busy.
     const isLate = misses > 0 && misses < MISSES_MAX && known !== null
     return {
       address,
@@ -247,7 +249,10 @@ export class ClusterWatch {
     ]
   }
 
-  /** The rates since the last look: of each server by its address, and of all together. */
+  /**
+   * Computes the request rates since the previous poll: for each server by its address, and for all servers
+   * together.
+   */
   #rates(rows: readonly Row[]): { by: ReadonlyMap<string, LiveRates>; all: LiveRates | null } {
     const before = this.#reading
     const times = new Map(rows.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])))
@@ -272,7 +277,7 @@ interface Row {
   readonly answers: boolean
   readonly isLate: boolean
   readonly error: string | null
-  /** Null: it is no server, or it has not answered this time. */
+  /** The latency histograms. Null if the process is not a data server, or did not answer this poll. */
   readonly times: RequestTimes | null
 }
 

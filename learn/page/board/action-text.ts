@@ -1,4 +1,4 @@
-/** Describes actions in words, for marks and buttons. */
+/** Describes the visitor's actions in words, for the timeline and for buttons. */
 import type { Action, ClientOperation, ZnodeOperation } from './action.ts'
 
 export function operationText(operation: ClientOperation): string {

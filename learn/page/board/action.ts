@@ -96,7 +96,7 @@ const ACTIONS = {
   undrain: { node },
   /** Adds an empty server. */
   'add-server': {},
-  /** The operator orders that the slot of this key moves to the next chain. */
+  /** The operator moves the hash slot (the group of keys) that contains this key to the next chain. */
   'move-slot': { key },
 }
 

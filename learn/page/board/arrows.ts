@@ -13,7 +13,10 @@ const LONGEST_MS = 30_000
 export class Arrows {
   #arrows: ArrowView[] = []
   #forgotten = 0
-  /** The index of the arrow of each message in flight. Indexes also count the arrows that were dropped. */
+  /**
+   * Maps the id of each message in flight to the index of its arrow. The index counts from the first arrow of
+   * the run, including old arrows that have been dropped from the array.
+   */
   readonly #indexById = new Map<number, number>()
 
   sent({ id, from, to }: ParcelView, words: MessageWords, sentMs: number): void {

@@ -17,8 +17,8 @@ export type Interesting = 'reconfiguration' | 'dirty-read' | 'election' | 'crash
 const STEP_AT_MOST_MS = 60_000
 
 /**
- * One simulated run of the real cores, controlled by the visitor. The options and actions fully determine the
- * run, in Node and in every browser.
+ * A simulated cluster that runs the real protocol code, and that the page's visitor controls. The options and
+ * actions fully determine the run, in Node and in every browser.
  *
  * @example
  * const board = await Board.open({ seed: 7 })
@@ -32,14 +32,14 @@ export class Board {
   #looker: Looker
   #frames = new Frames()
   #actions: TimedAction[] = []
-  /** The past frame that `seek` selected, or null if the present is displayed. */
+  /** The recorded past moment that `seek` selected for display, or null if the present is displayed. */
   #shown: Frame | null = null
   /** Serializes calls: a second call waits until the first has finished. */
   #busy: Promise<unknown> = Promise.resolve()
   readonly #breathe: Breathe | null
   /**
-   * True if an action has happened since the last frame. The frame is recorded only when time advances,
-   * because several actions may happen at the same moment.
+   * True if an action has happened since the view was last recorded for the time slider. The recording waits
+   * until time advances, because several actions may happen at the same moment.
    */
   #recordDue = false
   #told = false
@@ -112,12 +112,15 @@ export class Board {
     return { spanMs: this.#run.atMs, marks: this.#run.marks }
   }
 
-  /** The verdict on the whole run so far. In a guided run, it is the verdict at the displayed moment. */
+  /**
+   * The linearizability checker's result for the whole run so far. In a guided run (a scenario of the
+   * tutorial), it is the result at the displayed moment.
+   */
   get verdict(): BoardVerdict {
     return this.#shown?.verdict ?? this.#run.verdict
   }
 
-  /** Two runs are the same if and only if their hashes are. */
+  /** A hash of the run. Two runs have the same hash if and only if they are identical. */
   get hash(): string {
     return this.#run.hash
   }
@@ -135,8 +138,8 @@ export class Board {
   }
 
   /**
-   * Runs to the next significant event or the next actions of the script, and records that moment. Executed
-   * actions are removed from the script.
+   * Runs until the next significant event, or until the next scheduled actions in `script` are due, and
+   * records the view of that moment. It performs the due actions and removes them from `script`.
    *
    * @returns false if nothing happened within `atMostMs`.
    */
@@ -237,7 +240,7 @@ export class Board {
         const { atMs, events } = shown.view
         const actions = this.#actions.slice(0, shown.actions)
         const frames = this.#frames
-        // The replay records no frames, because they exist already.
+        // Do not record views for the time slider during the replay. Those of the original run are kept.
         this.#frames = new Frames({ records: false })
         this.#run = new Run(this.options, this.#breathe)
         this.quiet = this.#told
@@ -279,8 +282,8 @@ export class Board {
     this.#record()
     for (const timed of actions) {
       await this.#reach(timed.atMs, timed.after ?? null)
-      // Skip actions that are impossible now. They may refer to a message from a run with another version of
-      // the code.
+      // Skip an action that is impossible now. A link that was saved by another version of the code may name
+      // a message that does not exist in this run.
       if (this.#run.act(timed.action) !== null) continue
       this.#actions.push({ atMs: this.#run.atMs, after: this.#run.events, action: timed.action })
       this.#recordDue = true
@@ -294,7 +297,8 @@ export class Board {
   async #reach(atMs: number, events: number | null): Promise<void> {
     const run = this.#run
     const atUs = run.startUs + Math.round(atMs * 1000)
-    // Stop at `atMs` even if the count is not reached. Such a count comes from another version of the code.
+    // Stop at `atMs` even if fewer than `events` events have run. That can happen if the run was recorded by
+    // another version of the code.
     if (events !== null && run.events < events) await this.#advance(atUs, () => run.events >= events)
     const { scheduler } = run.cluster
     if (events === null) await this.#advance(atUs, () => false)

@@ -68,7 +68,9 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
 
 const REPLIES = ['connected', 'reply', 'pong', 'watch-event']
 
-/** Events of timers and disks, which have no message. */
+/**
+ * The functions that the caption names when an event comes from a timer or a disk, and not from a message.
+ */
 export const TIMERS = {
   disk: of('learnDurable', 'chain/commit.ts', 'CRAQ §2.3, ARCHITECTURE §3.1'),
   server: of('onTick', 'chain/step.ts', 'ARCHITECTURE §3'),

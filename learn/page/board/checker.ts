@@ -5,14 +5,17 @@ import type { PartVerdict } from '../../../sim/checker/verdict.ts'
 import { operationsOf } from '../../../sim/client/history.ts'
 import type { BoardVerdict, ViolationView } from './view.ts'
 
-/** Limits the checker's search for one key, each time that the key's history has grown. */
+/**
+ * The maximum number of states that the linearizability checker explores in one check of one key's history.
+ */
 const CONFIGURATIONS_MAX = 100_000
 
 /** Checks the clients' history as it grows. Keys whose history has not changed keep their verdict. */
 export class Checker {
   readonly #events: readonly HistoryEvent[]
   /**
-   * The cached verdict of each key. `mark` holds the key's numbers of operations and of finished operations.
+   * The cached linearizability result of each key. `mark` holds how many operations the key had at that
+   * check, and how many of them had finished. It shows whether the result is still current.
    */
   readonly #parts = new Map<string, { readonly mark: string; readonly part: PartVerdict }>()
   #checked = -1
@@ -28,7 +31,10 @@ export class Checker {
     this.#events = events
   }
 
-  /** Returns the same object as long as nothing has changed. */
+  /**
+   * Returns whether the history is linearizable so far, together with the violated invariants. It returns the
+   * same object as long as nothing has changed.
+   */
   verdict(violations: readonly ViolationView[], startUs: number): BoardVerdict {
     if (this.#checked !== this.#events.length) {
       this.#checked = this.#events.length

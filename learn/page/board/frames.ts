@@ -1,10 +1,15 @@
 import type { BoardVerdict, BoardView } from './view.ts'
 
-/** One recorded moment: its view, and the number of actions before it. */
+/**
+ * One recorded moment of a run: what the page displays, and how many of the visitor's actions came before it.
+ */
 export interface Frame {
   readonly view: BoardView
   readonly actions: number
-  /** The verdict at that moment. It is recorded only in a guided run. */
+  /**
+   * The linearizability checker's result at that moment. It is recorded only for the scenarios of the
+   * tutorial.
+   */
   readonly verdict?: BoardVerdict | null
 }
 

@@ -4,7 +4,7 @@ import { decodeData, encodeData } from './base64url.ts'
 import { type BoardOptions, DEFAULT_OPTIONS } from './options.ts'
 import { checkActions, checkOptions, checkUntil, isWrong, type Wrong } from './validate.ts'
 
-/** The content of a link or a scenario. */
+/** Everything that is needed to replay a run. A shared link or a scenario text contains it. */
 export interface Recording {
   readonly options: BoardOptions
   readonly actions: readonly TimedAction[]
@@ -16,8 +16,9 @@ const VERSION = '1'
 const LENGTH_MAX = 200_000
 
 /**
- * The text is `1.` followed by base64url of JSON. It contains the options that differ from the defaults, and
- * one row for each action: the µs and the number of events since the previous action, and the action itself.
+ * Encodes a run for a URL, as `1.` followed by base64url of JSON. The JSON has the options that differ from
+ * the defaults, and one row for each action. A row holds the microseconds since the previous action, the
+ * number of simulator events since then, and the action itself.
  */
 export function encodeLink({ options, actions, untilMs }: Recording): string {
   const said = Object.fromEntries(

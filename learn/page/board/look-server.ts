@@ -98,7 +98,10 @@ function logOf({ log }: Replica): ChainEntryView[] {
   return views
 }
 
-/** Dirty keys come first, then as many clean ones as there is room for. */
+/**
+ * Returns the keys to display for a replica, sorted, with their versions. At most `KEYS_SHOWN_MAX` fit, so
+ * dirty keys are chosen first, and clean keys fill the rest.
+ */
 function keysOf(replica: Replica): KeyView[] {
   const { store, log } = replica
   const dirty = [...log.dirtyKeys()].slice(0, KEYS_SHOWN_MAX)

@@ -1,4 +1,4 @@
-/** Builds the view of the whole board at the present moment. */
+/** Builds the data that the page displays (the view) from the present state of the simulated cluster. */
 import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import {
   configViews,
@@ -88,7 +88,10 @@ export class Looker {
     })
   }
 
-  /** The tree is large and seldom changes, so an unchanged one is reused. */
+  /**
+   * Builds the view of the coordinators' znode tree. The tree is large and seldom changes, so the previous
+   * view of it is reused if possible.
+   */
   #lookAtTree(before: BoardView | null): Pick<BoardView, 'znodes' | 'sessions'> {
     const tree = newestTree(this.#run.cluster)
     if (tree === null) return { znodes: before?.znodes ?? [], sessions: before?.sessions ?? [] }

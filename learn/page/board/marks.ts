@@ -23,7 +23,10 @@ export class MarkWatch {
   readonly #wasAlive = new Map<string, boolean>()
   readonly #terms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
-  /** A sum, for each process, of the numbers that a timer or a disk can change. */
+  /**
+   * A checksum of each process's state, made from numbers such as its term or epoch and its log positions. A
+   * different checksum shows that the process has changed, for example because of a timer or a disk sync.
+   */
   readonly #sums = new Map<string, number>()
   readonly #asked = new Map<string, number>()
 

@@ -23,8 +23,8 @@ export interface MessageWords {
 const NAMES_MAX = 3
 
 /**
- * Describes messages as they are sent. It remembers the last message of each link, and classifies a
- * repetition as routine.
+ * Describes messages as they are sent. It remembers the last message of each link. A message that repeats it
+ * is classified as routine, like a heartbeat, and the page hides it by default.
  */
 export class MessageTeller {
   readonly #said = new Map<string, string>()

@@ -97,7 +97,10 @@ const machines = (cluster: SimCluster): readonly { readonly name: string }[] => 
   ...cluster.coordinators,
 ]
 
-/** Finds a process that the visitor sees, which excludes the operator and the visitor's own session. */
+/**
+ * Finds a process that the page draws. The simulation also has processes for the operator and for the
+ * visitor's own coordinator session, but those are not drawn and cannot be chosen.
+ */
 function withProcess(
   cluster: SimCluster,
   name: string,
@@ -131,7 +134,8 @@ function changeIncarnation(reach: Reach, found: SimProcess | null, change: Incar
   const disk = [...reach.cluster.servers, ...reach.cluster.coordinators].find(
     (one) => one.name === name,
   )?.disk
-  // The operating system survives a crash, and writes its cache to the disk.
+  // If only the process crashes, the operating system still writes its cache to the disk, so unsynced writes
+  // survive. Otherwise they are lost.
   if (disk !== undefined) disk.keeps = change === 'crash' ? 'all' : 'none'
   found.crash(change)
   return null

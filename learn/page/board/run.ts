@@ -46,7 +46,9 @@ const MARKS_MAX = 5_000
 /** Only the first violations are kept. Later ones mostly follow from them. */
 const VIOLATIONS_MAX = 50
 const WORDS_MAX = 20_000
-/** A long history is checked only after this many answers. */
+/**
+ * Linearizability is checked after each of the first 50 answers to clients, and then only after every 50th.
+ */
 const ANSWERS = 50
 
 /**
@@ -71,7 +73,7 @@ export class Run {
   actions = 0
   answers = 0
   caption: CaptionView | null = null
-  /** If true, events of the coordinators do not count as significant and get no caption. */
+  /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
   quiet = false
   readonly #breathe: Breathe | null
   readonly #teller = new MessageTeller()
@@ -141,8 +143,8 @@ export class Run {
   // Advancing time.
 
   /**
-   * Runs until every chain is formed and the clients have their map. With absurd options that may take too
-   * long; then the visitor sees why.
+   * Runs until every chain is formed and the clients know the chains' members. With extreme options this may
+   * not finish in time. The page then shows the unfinished cluster, so that the visitor can see why.
    */
   async boot(): Promise<void> {
     const { cluster } = this
@@ -290,8 +292,8 @@ export class Run {
   }
 
   /**
-   * `told` is true if the client knows the outcome. Only such an answer can make the history
-   * non-linearizable.
+   * Called when a client's operation ends. `told` is true if the client knows the outcome. Only then is the
+   * history checked, because an unknown outcome cannot make it non-linearizable.
    */
   #onAnswer(told: boolean): void {
     this.answers++

@@ -1,6 +1,7 @@
 /**
- * A told run is a guided run: it pauses at stops, and each stop has a sentence for the reader. It is recorded
- * before it is displayed, so playing, stepping and seeking cannot change it.
+ * A guided run (`ToldRun`) is a simulated scenario of the tutorial. It pauses at chosen moments (stops), and
+ * shows a sentence at each. The whole run is recorded before it is displayed, so playing, stepping and
+ * seeking cannot change it.
  */
 import type { TimedAction } from './action.ts'
 import { Board } from './board.ts'
@@ -13,25 +14,28 @@ export interface Plot {
   readonly options: Partial<BoardOptions>
   /** The actions in the order of their times. */
   readonly actions: readonly TimedAction[]
-  /** The story begins at this time. */
+  /** The simulated time from which the run is displayed. */
   readonly fromMs: number
-  /** The story is over by this time; the run may go on. */
+  /**
+   * The simulated time by which the run must have reached all its pauses (stops). The simulation may continue
+   * after it.
+   */
   readonly untilMs: number
-  /** Five to eight stops, in order. */
+  /** The five to eight moments at which playback pauses and shows a sentence, in order. */
   readonly stops: readonly Stop[]
 }
 
 export interface ToldRun {
-  /** The board, which has already run up to the last stop. */
+  /** The simulated cluster. It has already run up to the last moment at which playback pauses. */
   readonly board: Board
   readonly stops: readonly (Stop & { readonly atMs: number })[]
-  /** The moments at which something happens that the reader can see. Each stop is one of them. */
+  /** The times at which something happens that the reader can see. They include the times of all `stops`. */
   readonly eventsMs: readonly number[]
 }
 
 /**
- * The interval for checking the stop's predicate. Some facts change without an event, such as the expiry of a
- * lease.
+ * How often to check the condition for the next pause while no event happens. A condition can become true
+ * without an event, for example when a lease expires.
  */
 const LOOK_EVERY_MS = 100
 /** The maximum real time that playback spends between two events, and between two stops. */
@@ -61,7 +65,7 @@ export async function recordRun(
   return { board, stops: found, eventsMs: [...eventsMs] }
 }
 
-/** The index of the last stop that is not after this moment, or of the first stop. */
+/** Returns the index of the last pause (stop) at or before `nowMs`, or 0 if there is none. */
 export const stopAt = (stops: readonly { readonly atMs: number }[], nowMs: number): number =>
   Math.max(
     0,
@@ -69,8 +73,9 @@ export const stopAt = (stops: readonly { readonly atMs: number }[], nowMs: numbe
   )
 
 /**
- * Returns the moment to display after `realMs` of playback, at most the next stop. Long waits play faster
- * than `speed`, so that one speed suits both a message of 20 ms and a timeout of four seconds.
+ * Returns the simulated time to display after `realMs` of playback. It never passes the next pause (stop).
+ * Long waits play faster than `speed`, so that one speed suits both a message of 20 ms and a timeout of four
+ * seconds.
  */
 export function playedTo(
   run: ToldRun,

@@ -4,8 +4,8 @@
  */
 
 /**
- * The whole board at one moment. Times are in virtual milliseconds since the run began. Names are those of
- * processes (`n1`, `coordinator-1`, `client-1`).
+ * The state of the whole simulated cluster at one moment, as the page displays it. Times are in virtual
+ * milliseconds since the run began. Names are those of processes (`n1`, `coordinator-1`, `client-1`).
  */
 export interface BoardView {
   readonly atMs: number
@@ -90,7 +90,10 @@ export interface ReplicaView {
   readonly log: readonly ChainEntryView[]
   /** Keys in byte order: at most `KEYS_SHOWN_MAX`. */
   readonly keys: readonly KeyView[]
-  /** Number of reads that wait here for a version reply or a barrier. */
+  /**
+   * Number of reads that wait at this replica until it learns what is committed, from the reply to a version
+   * query or to a barrier request.
+   */
   readonly waitingReads: number
   readonly query: 'version' | 'barrier' | null
 }
@@ -105,8 +108,8 @@ export interface ChainEntryView {
 
 export interface KeyView {
   /**
-   * The reason why the replica stores this key but does not serve it. Absent if the chain owns the key's
-   * slot.
+   * Set if the key's hash slot (its group of keys) is not served by this chain. `copy`: the slot is still
+   * being copied to this chain. `given up`: the slot has been handed to another chain.
    */
   readonly slot?: 'copy' | 'given up'
   readonly key: string
@@ -170,7 +173,7 @@ export interface ClientView extends ProcessView {
 }
 
 export interface OperationView {
-  /** The id by which verdicts refer to this operation. */
+  /** The id by which the linearizability checker's results refer to this operation. */
   readonly id: number
   /** A description such as `put x=5` or `get x at n2`. */
   readonly text: string
@@ -302,7 +305,7 @@ export type MarkKind =
   | 'violation'
   | 'not-linearizable'
 
-/** An event worth jumping to. */
+/** A notable event, such as a crash or an election. The timeline marks it, and the visitor can jump to it. */
 export interface MarkView {
   readonly atMs: number
   readonly kind: MarkKind

@@ -177,7 +177,8 @@ export class VisitorClient {
         timer.cancel()
         this.#waiting.delete(call)
         if (message?.type === 'read-reply') this.#answered(id, asked.input, message.result)
-        // The early chapters have one chain, and do not introduce its name.
+        // Remove the chain's name from the error message. The early chapters of the tutorial have only one
+        // chain, and never mention its name.
         else if (message?.type === 'failed')
           this.#close(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'), 'fail')
         else this.#close(id, 'failed', `no answer from ${at}`, 'fail')

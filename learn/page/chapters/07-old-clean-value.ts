@@ -11,7 +11,7 @@ const story = [
   get(1500, 'client-2', 'x', 'n1'),
 ]
 
-/** The stops with which both runs begin. */
+/** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   stop(
     'Client 1 writes x = 2. The head now has two versions: 2 is dirty, and 1 is clean.',

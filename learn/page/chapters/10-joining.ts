@@ -20,7 +20,7 @@ const story = [
   get(18_000, 'client-2', 'x', 'n3'),
 ]
 
-/** The stops with which both runs begin. */
+/** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   stop(
     'n3 has died and was removed. Since then, n1 and n2 have committed x = 2 without it.',

@@ -21,8 +21,9 @@ import { board } from './scene.ts'
 const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
 
 /**
- * Because of the slow link, the entry that gives up the slot stays dirty at n3 until the write of 2 has
- * arrived.
+ * The hash slot that contains x moves to the other chain while a client writes x=2. The old chain gives the
+ * slot up with a log entry. The link from n4 to n3 is slow, so that entry is still dirty at n3 when the write
+ * arrives.
  */
 const story = [
   put(0, 'client-1', 'x', '1'),
@@ -35,7 +36,7 @@ const story = [
 const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): Fact =>
   replicas(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
-/** The stops with which both runs begin. */
+/** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   stop(
     'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',

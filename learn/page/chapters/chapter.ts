@@ -49,8 +49,8 @@ interface Named {
 }
 
 /**
- * A scenario that runs the real cores on the Board. To show the failure that a rule prevents,
- * `options.mutant` switches the rule off.
+ * A scenario that runs the real protocol code in a simulated cluster (a `Board`). To show the failure that a
+ * protocol rule prevents, `options.mutant` switches that rule off.
  */
 export interface BoardScenario extends Named, Plot {
   readonly kind: 'board'
@@ -101,6 +101,6 @@ export interface RaceScenario extends Named {
 export interface RaceStop {
   readonly atMs: number
   readonly text: string
-  /** The protocols to look at. */
+  /** The protocols to highlight during this pause of the playback. */
   readonly look: readonly ProtocolName[]
 }

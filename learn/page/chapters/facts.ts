@@ -1,4 +1,7 @@
-/** Helpers for writing the stops of a scenario. A `names` argument is a list of names separated by spaces. */
+/**
+ * Helpers for writing the conditions at which a scenario pauses (its stops). A `names` argument is a list of
+ * names separated by spaces.
+ */
 import type { Fact, Stop } from '../board/stop.ts'
 import { type BoardView, leaseFraction, type OperationView, type ReplicaView } from '../board/view.ts'
 

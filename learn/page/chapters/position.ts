@@ -9,9 +9,15 @@ export type Slide = 'question' | Scenario | 'answer'
 export interface GuidePosition {
   readonly chapter: Chapter
   readonly slide: Slide
-  /** The index of the stop or picture. An index that is too large selects the last one. */
+  /**
+   * The step within the slide: the index of a pause in a simulated run, or of a precomputed picture. An index
+   * that is too large selects the last one.
+   */
   readonly stop: number
-  /** The visitor's changes to a race. They follow a `?` in the address. */
+  /**
+   * The settings that the visitor has changed in a race (a side-by-side run of several protocols), such as
+   * `replicas=5`. They follow a `?` in the URL.
+   */
   readonly changes?: string
 }
 

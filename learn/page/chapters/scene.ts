@@ -1,7 +1,7 @@
 import { BEGIN_MS } from './actions.ts'
 import type { BoardScenario, StageScenario } from './chapter.ts'
 
-/** Creates a scenario of precomputed pictures, without a history for the checker. */
+/** Creates a scenario that is a series of precomputed pictures. It is not checked for linearizability. */
 export const scene = (
   id: string,
   title: string,
@@ -21,8 +21,8 @@ export const scene = (
 type Usual = 'options' | 'fromMs' | 'expect'
 
 /**
- * Creates a scenario that runs on the board. By default it has the usual options, is displayed from just
- * before the first second of its story, and is expected to be linearizable.
+ * Creates a scenario that runs in a simulated cluster. By default it uses the default options, and is
+ * expected to be linearizable. By default the display also skips the first 800 ms of the scenario's actions.
  */
 export const board = (
   scenario: Omit<BoardScenario, 'kind' | Usual> & Partial<Pick<BoardScenario, Usual>>,

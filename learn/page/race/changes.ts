@@ -1,4 +1,7 @@
-/** A visitor's changes to a race, as a part of the address: `replicas=5&crash=first@1200`. */
+/**
+ * Encodes the settings that a visitor has changed in a race (a side-by-side run of several protocols) as a
+ * part of the URL: `replicas=5&crash=first@1200`.
+ */
 import { type Conditions, POSITIONS, PROTOCOLS, type ProtocolName, RACE_MS } from './conditions.ts'
 
 export const SLIDERS = [

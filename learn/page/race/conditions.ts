@@ -1,4 +1,7 @@
-/** The conditions of a race. They are the same for every protocol that takes part. */
+/**
+ * A race runs several replication protocols side by side in a simulation. This file defines its conditions,
+ * such as the load and the faults, which are the same for every protocol.
+ */
 import type { Replication } from '../../../protocol/replication.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
@@ -11,7 +14,8 @@ interface Protocol {
 }
 
 /**
- * The protocols that can take part in a race. All of them serve reads under a lease, including Raft's leader.
+ * The protocols that can be compared side by side. All of them serve reads under a lease, including Raft's
+ * leader.
  */
 export const PROTOCOLS = {
   chain: { title: 'Chain', replication: 'chain', first: 'head', readsAt: 'tail' },
@@ -61,11 +65,14 @@ export const MACHINES = { delayMs: 10, syncMs: 2, messageMs: 0.2, valueMs: 3 } a
 
 export const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`)
 
-/** A race begins with a single write and a single read, which the reader can follow. Then the load starts. */
+/**
+ * The time of the first read. A run begins with a single write and this single read, so that the reader can
+ * follow their messages. The full load starts afterwards.
+ */
 const FIRST_READ_MS = 120
 export const LOAD_FROM_MS = 200
 export const RACE_MS = 5000
-/** A race lasts at least this long after a crash, so that the recovery can be seen. */
+/** The simulation continues for at least this long after a crash, so that the recovery can be seen. */
 const RECOVERY_MS = 4000
 
 export const lengthMsOf = ({ crash }: Conditions): number =>
@@ -75,8 +82,9 @@ export const indexOfPosition = (position: ReplicaPosition, { replicas }: Conditi
   ({ first: 0, second: 1, last: replicas - 1 })[position]
 
 /**
- * Counts the replicas at site A, which are the first ones. This is the best placement for every protocol:
- * a leader has its majority nearby, and a chain crosses the distance only once.
+ * Returns how many replicas are at site A, the first of two data centres: the first replicas, enough for a
+ * majority. This is the best placement for every protocol. A leader has its majority nearby, and a chain
+ * crosses between the sites only once.
  */
 export const replicasAtA = ({ replicas }: Conditions): number => Math.floor(replicas / 2) + 1
 

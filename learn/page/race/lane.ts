@@ -45,7 +45,10 @@ const TIMEOUT_MS = 60_000
  */
 const WINDOW = 24
 
-/** One protocol in a race: a simulated cluster of real servers and clients, and the record of its run. */
+/**
+ * A lane is one protocol's part of a side-by-side comparison (a race). It holds a simulated cluster of real
+ * servers and clients, and the record of its run.
+ */
 export class Lane implements ShownLane {
   readonly protocol: ProtocolName
   readonly conditions: Conditions
@@ -197,8 +200,8 @@ export class Lane implements ShownLane {
   }
 
   /**
-   * If clients may choose a replica, they use round-robin when all replicas are equal, and otherwise the
-   * fastest.
+   * Chooses where clients send reads. If the protocol allows reads at any replica, clients use round-robin.
+   * But if one replica is slow or there are two sites, they use the replica that answers fastest.
    */
   get #policy(): ReadPolicy {
     const { readsAt } = PROTOCOLS[this.protocol]

@@ -1,5 +1,6 @@
 /**
- * The races of chapter 15. test/page-chapters/races.test.ts checks each sentence against the simulated run.
+ * The side-by-side runs of several protocols (races) that chapter 15 shows. test/page-chapters/races.test.ts
+ * checks each sentence for the reader against the simulated run.
  */
 import type { RaceScenario, RaceStop } from '../chapters/chapter.ts'
 import {
@@ -17,7 +18,10 @@ const OUTAGE_MS = 2300
 
 const stop = (atMs: number, text: string, ...look: ProtocolName[]): RaceStop => ({ atMs, text, look })
 
-/** The stops of a race whose conditions the visitor has changed. They claim nothing about its outcome. */
+/**
+ * The pauses (stops) and their sentences for a run whose conditions the visitor has changed. The sentences
+ * are general, because the outcome is not known in advance.
+ */
 export const ownStops = (conditions: Conditions): readonly RaceStop[] => [
   stop(0, 'This race runs under your own conditions. Which protocol will win?'),
   stop(lengthMsOf(conditions), 'This is the result under your own conditions. Green marks the best times.'),

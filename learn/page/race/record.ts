@@ -5,7 +5,10 @@ import type { Conditions, ProtocolName, Request } from './conditions.ts'
 export const PURPOSES = ['read', 'write', 'other'] as const
 export type Purpose = (typeof PURPOSES)[number]
 
-/** Messages that travel together. Replicas are numbered from 0, and the two clients follow them. */
+/**
+ * A batch of messages from one process to another. `from` and `to` are process numbers: the replicas count
+ * from 0, and the two clients have the next two numbers.
+ */
 export interface Flight {
   readonly from: number
   readonly to: number
@@ -50,17 +53,23 @@ export interface Figures {
   readonly write: Latency
   /** Requests that have no answer yet. */
   readonly waiting: number
-  /** Counts client messages and heartbeats between replicas, but not the messages of coordinators. */
+  /**
+   * The number of messages per answered request. It includes client messages and heartbeats between replicas,
+   * but not the messages of coordinators.
+   */
   readonly messagesPerAnswer: number | null
 }
 
-/** The part of a lane's picture that is drawn in every frame. */
+/**
+ * The part of one protocol's picture that is redrawn in every animation frame: its members and the messages
+ * in flight.
+ */
 export interface Traffic {
   readonly members: readonly number[]
   readonly flying: readonly Flight[]
 }
 
-/** Everything that a lane shows at one moment, except its chart. */
+/** Everything that the page shows for one protocol at one moment, except its latency chart. */
 export interface View extends Traffic {
   readonly figures: Figures
   readonly busy: readonly Readonly<Record<Purpose, number>>[]
@@ -68,7 +77,10 @@ export interface View extends Traffic {
   readonly clients: readonly ({ readonly kind: Request['kind']; readonly tookMs: number } | 'waits' | null)[]
 }
 
-/** One protocol's lane as the page draws it: either a running simulation or a precomputed still picture. */
+/**
+ * One protocol's panel (lane) in a side-by-side comparison. Its data comes either from a running simulation
+ * or from a precomputed still picture.
+ */
 export interface ShownLane {
   readonly protocol: ProtocolName
   readonly conditions: Conditions

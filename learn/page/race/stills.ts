@@ -1,8 +1,10 @@
 /**
- * A race takes seconds to compute, but a key press must display the next stop at once. So the page includes a
- * precomputed still picture of each stop, and displays it until the simulation gets there. The folder stills/
- * has a file for each race, with a line for each lane. test/page-chapters/races.test.ts writes the files, and
- * fails if they differ from the simulation.
+ * Precomputed still pictures for the races, which run several protocols side by side. A race takes seconds to
+ * simulate, but a key press must show its next pause (stop) at once. So the page displays a still picture of
+ * that moment until the simulation gets there.
+ *
+ * The folder stills/ has a file for each race, with a line for each protocol.
+ * test/page-chapters/races.test.ts writes the files, and fails if they differ from the simulation.
  */
 import type { RaceScenario } from '../chapters/chapter.ts'
 import { type ProtocolName, requestsOf } from './conditions.ts'
@@ -10,13 +12,16 @@ import type { ShownLane, View } from './record.ts'
 
 export interface StillsLine {
   readonly protocol: ProtocolName
-  /** One view for each stop. */
+  /** The picture for each moment at which playback pauses. */
   readonly views: readonly View[]
   /** The latency of each request in whole ms, for the chart. Null for a request without an answer. */
   readonly timesMs: readonly (number | null)[]
 }
 
-/** Returns a lane for each protocol at each stop. `recordedMs` is the time of its stop. */
+/**
+ * Parses a file of still pictures. Returns one picture for each protocol and each pause (stop) of the
+ * playback. A picture's `recordedMs` is the time of its pause.
+ */
 export function decodeStills({ conditions, stops }: RaceScenario, text: string): ShownLane[] {
   const requests = requestsOf(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {

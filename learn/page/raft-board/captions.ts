@@ -51,7 +51,7 @@ export function fieldsOf(message: RaftMessage): readonly string[] {
   return fields
 }
 
-/** Explains one wave of messages in a few sentences. */
+/** Explains in a few sentences the messages that are delivered together in one picture. */
 export function captionOf(messages: readonly Travelling[]): string {
   const said = new Set(messages.map(sentence))
   return [...said].join(' ')

@@ -7,7 +7,7 @@ const ENTRIES_MAX = 12
 const TERM_MAX = 99
 
 /**
- * Lets each server run for election once, each on a fresh board.
+ * Lets each server run for election once, each time in a new cluster with the same logs.
  *
  * @param texts - for each server, the terms in its log, such as `5 6 7`.
  * @throws {RangeError} such logs are impossible in Raft. The message is written for the reader.

@@ -1,7 +1,7 @@
 /**
- * A few servers that run the real Raft core step by step, drawn with the terms in their logs. Nothing happens
- * automatically, and disk writes take no time. Messages are delivered in waves, and each wave becomes one
- * frame.
+ * A few servers that run the real Raft code step by step, for the tutorial's pictures. Nothing happens
+ * automatically, and disk writes take no time. All messages in flight are delivered together (a wave), and
+ * each wave becomes one picture (a frame).
  */
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'

@@ -1,10 +1,10 @@
-/** The scenes that chapter 12 plays on the board. */
+/** The Raft examples of chapter 12. Each function returns a series of pictures. */
 import type { StageFrame } from '../stage/frame.ts'
 import { RaftBoard } from './raft-board.ts'
 
 /**
- * S1 led terms 5, 6 and 7. Only its entry of term 5 reached the others. S2 then leads term 8.
- * May S1 lead again?
+ * Shows why the longest log must not win an election. S1 led terms 5, 6 and 7, but only its entry of term 5
+ * reached the others. S2 then commits an entry in term 8. S1 has the longest log, but it lacks that entry.
  */
 export function whyNotTheLongest({
   longestLogWins,

@@ -71,7 +71,10 @@ async function runsOf(chapter: Chapter): Promise<string> {
   return html
 }
 
-/** Renders each stop of a scenario: its sentence, and the state of the machines at that moment. */
+/**
+ * Renders each step of a scenario as HTML: its sentence for the reader, and the state of the machines at that
+ * moment.
+ */
 async function stopsOf(scenario: Scenario): Promise<readonly string[]> {
   if (scenario.kind === 'stage')
     return scenario.frames().map((frame) => escapeHtml(frame.caption) + boxes(stageLines(frame), []))

@@ -29,16 +29,16 @@ export interface StageNode {
   readonly state: 'up' | 'down' | 'cut-off'
   /** The Raft term, or null in scenarios without Raft. */
   readonly term: number | null
-  /** The slots of the node's log, oldest first. Empty if it has no log. */
+  /** The entries of the node's log, oldest first. Empty if it has no log. */
   readonly slots: readonly StageSlot[]
-  /** The slots that the node discarded in this frame. They are drawn struck out. */
+  /** The log entries that the node discarded in this picture. They are drawn struck out. */
   readonly dropped: readonly StageSlot[]
   /** Lines of text that describe the node's state, such as `x = 2`. */
   readonly notes: readonly string[]
 }
 
 export interface StageSlot {
-  /** The log index of the slot, counted from 1. */
+  /** The log index of the entry, counted from 1. */
   readonly index: number
   readonly text: string
   /** `new`: the entry arrived in this frame. `snapshot`: a snapshot has replaced the entry. */

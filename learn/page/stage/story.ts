@@ -24,8 +24,8 @@ const readText = (output: KvOutput): string =>
   'found' in output ? ` → ${output.found === null ? 'nothing' : output.found.value}` : ''
 
 /**
- * Builds the frames of a scene one after another. Each frame shows the changes, calls and answers since the
- * previous frame.
+ * Builds the pictures (frames) of a scenario one after another. Each picture shows the state changes, client
+ * calls and answers since the previous one.
  */
 export class Story {
   readonly frames: StageFrame[] = []

@@ -120,8 +120,8 @@ function Run() {
           brief={brief}
           over={(layout) => (
             <MessageLayer
-              // A group of nearby messages gets the label of the first one. A guided run refers to the
-              // newest, so reverse the order.
+              // Messages that are drawn close together share the label of the first one in the list. The
+              // tutorial's sentences refer to the newest message, so put the newest first.
               messages={told === null ? view.messages : view.messages.toReversed()}
               hidden={view.messagesHidden}
               look={look}

@@ -18,7 +18,7 @@ page.set({ embed: new URLSearchParams(location.search).has('embed') })
 followTheme(page)
 render(<App page={page} />, root)
 listenToKeys(page)
-// The scale of a lecture depends on the size of the window.
+// Redraw after a resize, because in lecture mode the size of the text and the figure depends on the window.
 addEventListener('resize', () => page.set({}))
 void followAddress(page).finally(() => performance.mark('interactive'))
 

@@ -1,6 +1,6 @@
 /**
- * A configuration of two znodes that must be read together, and a third one that says whether it may be read
- * (ZooKeeper §2.3).
+ * ZooKeeper's example of a ready znode (ZooKeeper §2.3). A configuration consists of /a and /b, which must be
+ * read together. A third znode, /ready, exists only while both are complete.
  */
 import type { StageFrame } from '../stage/frame.ts'
 import { REQUESTS as ask, ZnodeStage } from './znode-stage.ts'
@@ -23,7 +23,10 @@ function begin(): ZnodeStage {
   return stage
 }
 
-/** The writer's four requests, which it sends without waiting: FIFO client order keeps them in this order. */
+/**
+ * The writer deletes /ready, changes /a and /b, and creates /ready again. It sends all four requests without
+ * waiting for replies, because ZooKeeper executes a client's requests in order.
+ */
 function rewrite(stage: ZnodeStage): void {
   for (const request of [
     ask.remove('/ready'),
@@ -38,7 +41,8 @@ function rewrite(stage: ZnodeStage): void {
 const found = (stage: ZnodeStage): string => stage.takeReplies('reader').at(-1)?.text ?? 'nothing'
 
 /**
- * The reader has read the first of the two znodes when the writer begins. @returns the value that it read.
+ * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b. @returns the old
+ * value of /a that was read.
  */
 function readAThenRewrite(stage: ZnodeStage): string {
   stage.ask('reader', ask.get('/a'))

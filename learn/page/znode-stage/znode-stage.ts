@@ -69,8 +69,8 @@ export class ZnodeStage {
   }
 
   /**
-   * Sends a request to the client's member, which processes it as far as possible without applying more
-   * entries.
+   * Sends a request to the coordinator that the client is connected to. The coordinator processes it as far
+   * as possible without applying more log entries.
    */
   ask(client: string, request: Request): void {
     const one = this.#client(client)
@@ -79,7 +79,7 @@ export class ZnodeStage {
     one.member.queue.step({ type: 'request', connection: one.connection, xid: one.xid, request, bytes: 50 })
   }
 
-  /** The member applies the next entries of the log, by default all of them. */
+  /** The named coordinator applies the next `count` entries of the log, by default all of them. */
   apply(name: string, count = Number.POSITIVE_INFINITY): void {
     const member = this.#member(name)
     for (let applied = 0; applied < count && member.tree.zxid < this.#log.length; applied++) {
@@ -92,8 +92,8 @@ export class ZnodeStage {
   }
 
   /**
-   * Moves the client's session to another member. That member answers once it has applied the last zxid that
-   * the client has seen.
+   * Moves the client's session to another coordinator. That coordinator answers only after it has applied the
+   * newest change (zxid) that the client has seen.
    */
   move(client: string, to: string): void {
     const one = this.#client(client)
@@ -136,7 +136,10 @@ export class ZnodeStage {
     this.#arrows = []
   }
 
-  /** Drops the arrows that led to the first frame. */
+  /**
+   * Discards the message arrows collected so far, so that the first picture does not show the messages of the
+   * setup.
+   */
   forgetArrows(): void {
     this.#arrows = []
   }
@@ -166,7 +169,7 @@ export class ZnodeStage {
     })
   }
 
-  /** Clients are assigned to the members round-robin. */
+  /** Opens a client's session. Clients are assigned to the coordinators round-robin. */
   #openSession(name: string, i: number): void {
     const names = [...this.#members.keys()]
     const member = this.#member(names[i % names.length] ?? '')

@@ -73,7 +73,10 @@ export function arrange(
   })
 }
 
-/** For each dot, finds the dot that represents its group. Most dots represent themselves. */
+/**
+ * Message dots that are close together are drawn as one. For each dot, returns the index of the dot that is
+ * drawn for its group. For most dots, that is the dot itself.
+ */
 function leadersOf(dots: readonly Dot[]): readonly number[] {
   const byWay = new Map<string, number[]>()
   return dots.map((dot, i) => {

@@ -7,7 +7,7 @@ const NARROW = 120
 
 export type CardBox = Pick<Box, 'x' | 'y' | 'width' | 'height'>
 
-/** The names of the processes that a stop highlights. */
+/** The names of the processes to highlight at the current step of a tutorial scenario. */
 export const LookContext = createContext<readonly string[]>([])
 
 interface CardProps {

@@ -8,7 +8,7 @@ import { ProcessNote, shortName } from './node-menu.tsx'
 const SLOTS_MAX = 9
 const SLOT_WIDTH = 19
 
-/** Draws a Raft log as a row of slots. Each slot shows the term of its entry. */
+/** Draws a Raft log as a row of boxes. Each box shows the term of one entry. */
 function RaftLog({ raft, width }: { readonly raft: RaftView; readonly width: number }) {
   const slots = raft.log.slice(-Math.max(3, Math.min(SLOTS_MAX, Math.floor((width - 50) / SLOT_WIDTH))))
   const first = slots[0]?.index ?? raft.last + 1

@@ -25,7 +25,9 @@ interface FigureProps {
   readonly chain: string | null
   /** The ids of the operations that the checker reports as contradictory. */
   readonly culprits?: readonly number[]
-  /** If true, the cards are smaller and show only what a guided run refers to. */
+  /**
+   * If true, the cards of the processes are smaller, and show only what the tutorial's scenarios refer to.
+   */
   readonly brief?: boolean
   readonly taller?: Taller
   /** Draws the top layer, with the messages between the cards. */

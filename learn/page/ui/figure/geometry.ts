@@ -38,8 +38,9 @@ export interface Curve {
 }
 
 /**
- * The dimensions of each row. `down` and `up` are the offsets from the top of a box to the two message lanes:
- * towards the right neighbour, and back.
+ * The dimensions of the three rows: coordinators, servers and clients. Messages between neighbouring boxes
+ * move on two horizontal lines, `down` to the right and `up` to the left. Both are offsets from the top of a
+ * box.
  */
 const ROWS = [
   { height: 110, widest: 250, gap: 0.26, below: 68, down: 44, up: 66 },
@@ -90,7 +91,11 @@ export function serverOrder(
   return [...known, ...all.filter((name) => !known.includes(name))]
 }
 
-/** @param row - 0: coordinators, 1: servers, 2: clients. */
+/**
+ * Returns the extra height that a row's cards need at the given card width.
+ *
+ * @param row - 0: coordinators, 1: servers, 2: clients.
+ */
 export type Taller = (row: number, width: number) => number
 
 interface Standing {
@@ -127,7 +132,7 @@ export function layOut({
       const [left, share] = row === 1 ? COLUMNS.servers : COLUMNS.clients
       const boxWidth = clients.length === 0 ? Math.min(UPRIGHT_WIDEST * scale, width) : share * width
       const x = clients.length === 0 ? (width - boxWidth) / 2 : left * width
-      // The answers of a client need more lines in its narrow card.
+      // Clients (row 2) get twice their usual height, because their answers need more lines in a narrow card.
       const height = (shape.height * row + taller(row, boxWidth)) * scale
       for (const [position, name] of names.entries()) {
         const top = y + position * (height + UPRIGHT_GAP * scale)
@@ -136,7 +141,7 @@ export function layOut({
       }
       continue
     }
-    // Messages that skip a server fly above the chain.
+    // Leave room above the chain. Messages between servers that are not neighbours are drawn as arcs there.
     if (row === 1 && coordinators.length === 0) y += shapeOf(0, true).below * scale
     const pitch = width / names.length
     const gap = upright ? CLIENT_GAP_MIN : Math.max(row === 2 ? CLIENT_GAP_MIN : GAP_MIN, pitch * shape.gap)
@@ -164,8 +169,9 @@ export const areNeighbours = (layout: Layout, from: string, to: string): boolean
 }
 
 /**
- * Returns the path of a message. Between neighbours it is straight, with one lane for each direction. Between
- * other boxes of a row it is an arc. Between rows it is straight, and slightly offset for each direction.
+ * Returns the path on which a message is drawn. Between neighbouring boxes it is straight, with a separate
+ * line for each direction. Between other boxes of a row it is an arc. Between rows it is straight, and
+ * slightly offset for each direction.
  */
 export function curveOf(layout: Layout, from: string, to: string): Curve {
   const a = layout.boxes.get(from) ?? outside(layout)
@@ -189,7 +195,10 @@ export function curveOf(layout: Layout, from: string, to: string): Curve {
   return { from: start, bend: { x: centre.x, y: edge + lift * (layout.brief ? layout.scale : 1.5) }, to: end }
 }
 
-/** Neighbours in a column have a lane for each direction. All others use the gap between the columns. */
+/**
+ * Returns the path of a message in the two-column layout for narrow screens. Neighbours in a column are
+ * joined by a separate line for each direction. All other messages pass through the gap between the columns.
+ */
 function inColumns(a: Box, b: Box): Curve {
   const down = a.position < b.position
   if (a.row === b.row && Math.abs(a.position - b.position) === 1) {
@@ -207,7 +216,9 @@ function inColumns(a: Box, b: Box): Curve {
   return { from, bend: { x: a.row === b.row ? x + UPRIGHT_GAP : x, y }, to }
 }
 
-/** Returns the path of a message between two rows. Downward and upward messages use separate lanes. */
+/**
+ * Returns the path of a message between two rows. Downward and upward messages use separate, parallel lines.
+ */
 function betweenRows(a: Box, b: Box): Curve {
   const down = a.row < b.row
   const apart = down ? 7 : -7

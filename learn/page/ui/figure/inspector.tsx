@@ -7,7 +7,10 @@ const WIDTH = 280
 const FIELDS_MAX = 14
 const OTHERS_MAX = 8
 
-/** Shows all fields of a message. For a pinned message it also offers actions. */
+/**
+ * Shows all fields of a message. If the visitor has selected (pinned) the message, it also offers actions,
+ * such as dropping it.
+ */
 export function Inspector(props: {
   readonly message: MessageView
   /** All messages with the same sender and receiver, including this one. Some may be hidden behind it. */
@@ -61,7 +64,7 @@ export function Inspector(props: {
   )
 }
 
-/** Offers what can be done to a pinned message. */
+/** Offers the actions for the message that the visitor has selected, such as dropping it. */
 function Choices({ id }: Pick<MessageView, 'id'>) {
   const page = usePage()
   const { runner } = page

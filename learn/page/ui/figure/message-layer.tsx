@@ -126,7 +126,8 @@ function paint(
   const said = `${behind} ${label?.x} ${label?.y}`
   if (said === held.said) return
   held.said = said
-  // A guided run refers to a single message, so a count of hidden messages would only confuse the reader.
+  // In the tutorial's scenarios (`brief`), do not show how many messages are hidden behind this dot. Their
+  // sentences refer to a single message, so the count would only confuse the reader.
   const several = !brief && behind !== null && behind > 0
   group.classList.toggle('behind', behind === null)
   group.classList.toggle('several', several)
@@ -237,7 +238,10 @@ function useMovingDots(
   return groups
 }
 
-/** Draws the paths that a stop highlights, so that the direction of a paused message is visible. */
+/**
+ * Draws the message paths that the current step of the tutorial highlights. They show in which direction a
+ * message moves, even while playback is paused.
+ */
 function Ways({ look, layout }: Pick<MessageLayerProps, 'look' | 'layout'>) {
   return look.map((way) => {
     const [from = '', to] = way.split('>')

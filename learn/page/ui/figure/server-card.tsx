@@ -16,11 +16,11 @@ import { ProcessNote } from './node-menu.tsx'
 
 const RING = 2 * Math.PI * 8
 const SLOTS_MAX = 7
-/** The width of a log slot with a two-digit number, and with a three-digit number. */
+/** The width of the box that shows one log entry, for a sequence number of two digits and of three digits. */
 const SLOT_WIDTH = 20
 const WIDER_SLOT = 25
 const THREE_DIGITS = 100
-/** The digits of a slot's number that are shown. The slot’s title has all of them. */
+/** How many digits of a log entry's sequence number its box shows. The tooltip has all of them. */
 const DIGITS_SHOWN = 3
 
 /** Draws a ring that empties as the lease runs out. */
@@ -79,7 +79,10 @@ const WITHOUT_REPLICA: Readonly<Record<ProcessState, string>> = {
   silent: '',
 }
 
-/** The newest slots of a log, with the marks beneath: committed, durable, last. */
+/**
+ * Draws the newest entries of a log as boxes. Marks beneath them show the committed, the durable and the last
+ * position.
+ */
 function Log({ replica, width }: { readonly replica: ReplicaView; readonly width: number }) {
   const slotWidth = replica.last < THREE_DIGITS ? SLOT_WIDTH : WIDER_SLOT
   const slots = replica.log.slice(-Math.max(3, Math.min(SLOTS_MAX, Math.floor((width - 22) / slotWidth))))
@@ -172,7 +175,7 @@ function Replica({ replica, width }: { readonly replica: ReplicaView; readonly w
 interface ServerCardProps {
   readonly server: ServerView
   readonly chain: string
-  /** True: other chains are drawn beside this one. */
+  /** True if the card must name its chain, because other chains are drawn beside it. */
   readonly namesChain: boolean
   /** The epoch of the committed configuration. It shows which replicas still use an older one. */
   readonly epoch: number

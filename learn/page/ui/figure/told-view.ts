@@ -6,15 +6,18 @@ import type { Page } from '../run/page.ts'
 
 /** The chapter that introduces the coordinators. */
 const INTRODUCED_IN = 8
-/** The stories from this chapter on are about the data servers alone. */
+/**
+ * The chapter that compares replication protocols. From this chapter on, the scenarios are only about the
+ * data servers, so the coordinators are hidden again.
+ */
 const COMPARISON = 15
 
 /** True if the runs of a chapter hide the coordinators. The coordinators still run, but are not drawn. */
 const hidesCoordinators = ({ number }: Chapter): boolean => number < INTRODUCED_IN || number >= COMPARISON
 
 /**
- * Returns the part of a view that a guided run displays. Coordinators or their messages are hidden, unless
- * the run is about them.
+ * Filters the cluster's state for display in a scenario of the tutorial. The coordinators, or only their
+ * messages, are hidden unless the scenario is about them.
  */
 export function toldView({ state, runner }: Page, view: BoardView): BoardView {
   const chapter = chapterOf(state.chapter)

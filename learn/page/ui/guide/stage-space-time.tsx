@@ -13,9 +13,11 @@ import {
 import { useWidth } from '../parts/use-width.ts'
 import { usePage } from '../run/page.ts'
 
-/** The number of frames that fit side by side, with their labels. */
+/** How many steps (frames) of a scenario fit side by side in the space-time diagram, with their labels. */
 const ACROSS = 10
-/** The fraction of a frame's time that an arrow takes. */
+/**
+ * The fraction of one step's width in the space-time diagram that the step's message arrows take together.
+ */
 const FLIGHT = 0.8
 
 /**

@@ -154,7 +154,10 @@ function History({ frame, until }: { readonly frame: StageFrame; readonly until:
   return historyChart<ComponentChild>(h, { operations, culprits: new Set(), until })
 }
 
-/** Draws who sends to whom, between the columns. */
+/**
+ * Draws one picture of a scenario: a column for each machine, and an arrow between the columns for each
+ * message.
+ */
 function Scene({ frame }: { readonly frame: StageFrame }) {
   const { nodes, arrows } = frame
   const positions = useMemo(() => new Map(nodes.map(({ id }, i) => [id, (i + 0.5) / nodes.length])), [nodes])

@@ -5,7 +5,10 @@ import { usePage } from '../run/page.ts'
 import { openPosition, positionOf, slideBeside } from './open-scenario.ts'
 
 interface StopBarProps {
-  /** The stop that is shown, counted from 0. Between two stops it is a fraction. */
+  /**
+   * The index of the displayed step (stop) of the scenario, from 0. While playback is between two steps, it
+   * is a fraction.
+   */
   readonly at?: number
   readonly count?: number
   readonly onGo?: (to: number) => void
@@ -13,14 +16,17 @@ interface StopBarProps {
   /** Plays or pauses. Without it, there is no such button. */
   readonly onPlay?: () => void
   readonly tone?: 'plain' | 'good' | 'bad'
-  /** The sentence that explains the current stop. */
+  /** The sentence that explains the current step of the scenario. */
   readonly children?: ComponentChildren
 }
 
-/** More stops than these get a slider instead of a button each. */
+/**
+ * Up to this many steps of a scenario get a numbered button each. With more steps, a slider is shown instead.
+ */
 const NUMBERED_MAX = 8
 /**
- * The delay before a neighbouring run is recorded, so that paging quickly through the slides records nothing.
+ * The delay before the simulation of a neighbouring slide starts in the background. A reader who pages
+ * quickly through the slides then starts no needless simulations.
  */
 const PREPARE_AFTER_MS = 150
 
@@ -129,7 +135,7 @@ function Stops({ at, count, onGo }: Required<Pick<StopBarProps, 'at' | 'count' |
   )
 }
 
-/** The stops of the run on the board. */
+/** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
 export function BoardStops() {
   const page = usePage()
   const { runner } = page

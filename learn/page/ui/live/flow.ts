@@ -8,8 +8,8 @@ export interface LinkFlow {
   readonly from: string
   readonly to: string
   /**
-   * Entries per second that the successor received, and that the predecessor learnt to be committed. Null if
-   * one of the two did not answer.
+   * The entries per second that the successor received. `acksPerSecond` counts the entries per second whose
+   * commit the predecessor learnt of. Null if a server did not answer the poll.
    */
   readonly entriesPerSecond: number | null
   readonly acksPerSecond: number | null

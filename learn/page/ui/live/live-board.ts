@@ -1,6 +1,6 @@
 /**
- * Converts the status of a real cluster to the view that the board draws for a simulated run. The functions
- * are pure.
+ * Converts the status of a real cluster to the format (`BoardView`) in which the page draws a simulated
+ * cluster. The functions are pure.
  */
 
 import type { LiveCoordinator, LiveReplica, LiveServer, LiveSnapshot } from '../../../live/snapshot.ts'
@@ -18,11 +18,11 @@ import type {
 
 type LiveBoard = Pick<BoardView, 'servers' | 'coordinators' | 'clients' | 'configs' | 'links'>
 
-/** The number of slots that a card has room for. */
+/** The number of log entries that a server's card has room for. */
 const SLOTS_MAX = 9
 const NOT_ASKED = 'not among the addresses that are asked'
 
-/** Maps the role names in `/status` to those of the board. */
+/** Maps the role names that a server reports in `/status` to the names that the page uses. */
 const ROLES: Readonly<Record<string, ReplicaRole>> = {
   head: 'head',
   middle: 'middle',
@@ -107,7 +107,10 @@ function replicaView(replica: LiveReplica): ReplicaView {
   }
 }
 
-/** Returns the newest log slots. The status reports only the numbers of entries, not their content. */
+/**
+ * Returns the newest log entries for display. The status reports only sequence numbers, so the entries have
+ * no content.
+ */
 function slotsOf({ last, commit, epoch }: LiveReplica): ChainEntryView[] {
   const count = Math.min(SLOTS_MAX, last)
   return Array.from({ length: count }, (_, i) => {

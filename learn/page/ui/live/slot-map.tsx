@@ -1,7 +1,10 @@
 import { rangesText, SLOT_COUNT, type SlotRange, slotsIn } from '../../../../protocol/slots.ts'
 import type { LiveChain } from '../../../live/snapshot.ts'
 
-/** Shows which chain owns which slots, and which slots are moving. A single chain owns them all. */
+/**
+ * Shows which chain owns which hash slots (groups of keys), and which slots are moving to another chain. If
+ * there is only one chain, it owns them all.
+ */
 export function SlotMap({ chains }: { readonly chains: readonly LiveChain[] }) {
   if (chains.length < 2) return null
   return (

@@ -43,7 +43,7 @@ interface SpaceTimeProps {
 /** The part of the run that the diagram shows. */
 interface Shown {
   readonly widthMs: number
-  /** The distance from the right edge of the diagram to the present. */
+  /** How far the diagram is scrolled into the past: the time between its right edge and the present. */
   readonly back: number
 }
 

@@ -24,23 +24,29 @@ const STILLS = import.meta.glob<string>('../../race/stills/*', {
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
 /**
- * The real time for which the simulation runs before it lets the browser draw: during playback, and
- * otherwise.
+ * How long the simulation may run, in real time, before it lets the browser draw. `playing` applies during
+ * playback, and `waiting` at other times.
  */
 const SLICE_MS = { playing: 4, waiting: 15 }
-/** The maximum real time that one frame counts for. Playback does not catch up after a late frame. */
+/**
+ * Playback advances by at most this much real time per animation frame. So after a late frame it falls
+ * behind, and does not jump forward.
+ */
 const FRAME_MAX_MS = 100
 /** Messages move in every frame. Numbers change less often, so that they can be read. */
 const NUMBERS_EVERY_MS = 160
 
 /**
- * Simulates and records a race ahead of the displayed moment, and plays it back. Playing and seeking only
- * read the record, so they cannot change the outcome. The page's state holds the current stop and the
- * visitor's changes.
+ * Plays a race, which is a side-by-side run of several protocols. It simulates and records the run ahead of
+ * the displayed moment. Playing and seeking only read the record, so they cannot change the outcome. The
+ * current step and the visitor's changed settings are kept in the page's state, and not here.
  */
 export class RacePlayer implements Clock {
   conditions: Conditions
-  /** After a change of the conditions, the old lanes are shown until the new ones have caught up. */
+  /**
+   * The displayed simulation of each protocol. After the visitor changes the conditions, the old simulations
+   * stay on display until the new ones have caught up.
+   */
   lanes: readonly ShownLane[] = []
   playing = false
   speed = 1
@@ -78,7 +84,7 @@ export class RacePlayer implements Clock {
     return Math.max(0, Math.min(this.#wantedMs, ...this.lanes.map(({ recordedMs }) => recordedMs)))
   }
 
-  /** Whether the record has not yet reached the moment that the visitor wants to see. */
+  /** True if the simulation has not yet reached the moment that the visitor wants to see. */
   get isBehind(): boolean {
     return this.#next.some(({ recordedMs }) => recordedMs < this.#wantedMs)
   }
@@ -103,7 +109,7 @@ export class RacePlayer implements Clock {
     return this.isChanged ? ownStops(this.conditions) : this.#scenario.stops
   }
 
-  /** The index of the stop that was reached last. */
+  /** The index of the last pause point (stop) that playback has reached. */
   get stop(): number {
     return stopAt(this.stops, this.#wantedMs)
   }
@@ -125,7 +131,10 @@ export class RacePlayer implements Clock {
     this.#tell()
   }
 
-  /** Pauses, or plays up to the next stop. After the last stop, the race begins again. */
+  /**
+   * Pauses, or plays up to the next pause point (stop). After the last one, playback starts from the
+   * beginning.
+   */
   toggle(): void {
     if (this.playing) return this.goTo(this.#wantedMs)
     if (this.stop === this.stops.length - 1) this.#wantedMs = this.stops[0]?.atMs ?? 0

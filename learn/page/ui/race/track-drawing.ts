@@ -1,4 +1,7 @@
-/** Draws what moves in a race: the messages between the boxes, and the answers over time. */
+/**
+ * Draws the animated parts of the side-by-side comparison of protocols: the messages between the processes,
+ * and the chart of latencies over time.
+ */
 import { lengthMsOf, PROTOCOLS } from '../../race/conditions.ts'
 import type { Flight, Purpose, ShownLane } from '../../race/record.ts'
 import { type Curve, type Point, pointOn } from '../figure/geometry.ts'
@@ -14,7 +17,10 @@ export interface Sheet {
 
 /** The edges of the boxes, as fractions of the picture's height. race.css uses the same positions. */
 const [REPLICA_TOP, REPLICA_BOTTOM, CLIENT_TOP] = [0.17, 0.45, 0.84]
-/** The messages of clients end this far below a replica, so that they do not cover its role. */
+/**
+ * The paths of client messages end this far below a replica's box, so that they do not cover the label with
+ * its role.
+ */
 const ROLE_EM = 1.65
 /** The range of the chart, whose scale is logarithmic. */
 const [FASTEST_MS, SLOWEST_MS] = [12, 4000]

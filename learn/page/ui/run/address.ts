@@ -39,8 +39,9 @@ export function followAddress(page: Page): Promise<void> {
 }
 
 /**
- * Returns the part of a link after the `#`: a position in the guide, or else the encoded run together with
- * its position.
+ * Returns the part of a link after the `#` that reproduces what the page displays. For a step of the
+ * tutorial, it is a short position such as `7/old-clean/4`. Otherwise it is the whole encoded run, with its
+ * chapter and scenario.
  */
 export function exactAddress(page: Page): string {
   const { state, runner } = page

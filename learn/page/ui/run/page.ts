@@ -22,11 +22,14 @@ export interface PageState {
   readonly chapter: string | null
   readonly scenario: Scenario | null
   /**
-   * The index of the displayed frame of a precomputed scenario. For a run on the board, the runner holds the
-   * stop.
+   * The index of the displayed picture, in a scenario of precomputed pictures. For a simulated scenario,
+   * `Runner.stop` holds the position instead.
    */
   readonly picture: number
-  /** The visitor's changes to a race (race/changes.ts). */
+  /**
+   * The settings that the visitor has changed in a side-by-side run of protocols, such as `replicas=5`
+   * (race/changes.ts).
+   */
   readonly changes: string
   /** The chapter's question or its answer, where one of them is shown instead of a scenario. */
   readonly quiz: 'question' | 'answer' | null
@@ -64,7 +67,7 @@ const FIRST: PageState = {
   tab: 'space-time',
 }
 
-/** Tells whether the middle of the page shows the runner's board. */
+/** True if the middle of the page shows the simulated cluster. */
 export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
   route.type === 'board' && quiz === null && (scenario === null || scenario.kind === 'board')
 

@@ -5,13 +5,22 @@ import type { BoardOptions } from '../../board/options.ts'
 import { type Plot, playedTo, recordRun, stopAt, type ToldRun } from '../../board/told-run.ts'
 import type { BoardHistory, BoardView } from '../../board/view.ts'
 
-/** Real time that a run may take in each frame, so that a frame is drawn in 16 ms. */
+/**
+ * The real time that the simulation may use in each animation frame. The rest of the frame's 16 ms is left
+ * for drawing.
+ */
 const BUDGET_MS = 9
 /** The virtual time that is simulated between two checks of the frame's time budget. */
 const CHUNK_MS = 25
-/** The maximum real time that one frame counts for. Playback does not catch up after a late frame. */
+/**
+ * Playback advances by at most this much real time per animation frame. So after a late frame it falls
+ * behind, and does not jump forward.
+ */
 const FRAME_MAX_MS = 100
-/** At this speed, the eye can follow a message. */
+/**
+ * The playback speed of the tutorial's scenarios, relative to real time. It is slow enough to follow each
+ * message.
+ */
 const TOLD_SPEED = 0.05
 /** The number of cached recordings: the displayed run, the previous one and the next one. */
 const RECORDED_MAX = 3
@@ -29,7 +38,10 @@ interface RunSetup {
 
 const breathe = () => new Promise<void>((resolve) => setTimeout(resolve))
 
-/** A rule that stays broken is reported again and again. Only its first report pauses the run. */
+/**
+ * True if the newest violation is the first one with its text. A rule that stays broken is reported again and
+ * again, but only its first report should pause the run.
+ */
 function isNews({ marks }: BoardHistory): boolean {
   const last = marks.findLast(({ kind }) => kind === 'violation' || kind === 'not-linearizable')
   return marks.find(({ text }) => text === last?.text)?.atMs === last?.atMs
@@ -39,12 +51,15 @@ function isNews({ marks }: BoardHistory): boolean {
 export type Painter = (nowMs: number) => void
 
 /**
- * Advances a Board through time, either automatically in each frame or on the visitor's commands. Commands
- * are executed one at a time.
+ * Advances a simulated cluster (a `Board`) through time, either automatically in each animation frame or on
+ * the visitor's commands. Commands are executed one at a time.
  */
 export class Runner {
   board: Board | null = null
-  /** The guided run on the board. Null if there is none, or if the visitor has changed the run. */
+  /**
+   * The tutorial scenario that is being played, with its pauses. Null if there is none, or if the visitor has
+   * changed the run.
+   */
   told: ToldRun | null = null
   /** The reason why something could not be done, in words for the visitor. */
   error: string | null = null
@@ -80,7 +95,7 @@ export class Runner {
     return this.#loads > 0
   }
 
-  /** The index of the stop that was reached last. */
+  /** The index of the last pause point (stop) of the tutorial scenario that playback has reached. */
   get stop(): number {
     return this.told === null ? 0 : stopAt(this.told.stops, this.nowMs)
   }
@@ -94,7 +109,8 @@ export class Runner {
   }
 
   /**
-   * The run so far, and the remaining actions of its script. The times of these actions are after `untilMs`.
+   * The data for replaying this run: its options, the actions so far, and the actions that are still
+   * scheduled. The times of the scheduled actions are after `untilMs`.
    */
   get recording(): Recording | null {
     const recording = this.board?.recording ?? null
@@ -147,7 +163,7 @@ export class Runner {
     this.#breathedMs = performance.now()
   }
 
-  /** Records a guided run, and displays one of its stops. */
+  /** Simulates and records a scenario of the tutorial, and displays its pause point with the index `stop`. */
   loadTold(plot: Plot, stop: number): Promise<void> {
     return this.#load(async () => {
       if (!this.#recorded.has(plot)) await breathe()
@@ -169,7 +185,7 @@ export class Runner {
     })
   }
 
-  /** Plays until the next stop or violation. */
+  /** Plays until the scenario's next pause point, or until the next violation of a rule. */
   play(): void {
     if (this.playing || this.board === null) return
     this.playing = true
@@ -193,12 +209,15 @@ export class Runner {
     this.#tell(true)
   }
 
-  /** Advances to the next significant event. In the recorded past of an unguided run, it advances by 5 ms. */
+  /**
+   * Advances to the next significant event. If the visitor has gone back in time in a run that is not a
+   * tutorial scenario, it advances by 5 ms instead, because no list of events is kept for such a run.
+   */
   step(): Promise<void> {
     this.playing = false
     return this.#onBoard(async (board) => {
       if (board.isLive) {
-        // An action of the script happens at its own time, as when the run is played.
+        // Do not step past the next scheduled action, so that it happens at the same time as during playback.
         const atMostMs = this.#untilScript()
         if (atMostMs > 0) await board.step({ atMostMs })
         this.nowMs = this.history.spanMs
@@ -243,8 +262,9 @@ export class Runner {
   }
 
   /**
-   * Performs an action, and discards the run after the displayed moment. A guided run keeps its later
-   * actions, but loses its stops.
+   * Performs a visitor's action at the displayed moment, and discards the part of the run after that moment.
+   * In a tutorial scenario, the later scheduled actions still happen, but playback no longer pauses to
+   * explain them.
    */
   act(action: Action): Promise<void> {
     return this.#onBoard(async (board) => {
@@ -327,7 +347,7 @@ export class Runner {
     board.seek(this.nowMs)
   }
 
-  /** Does something to the board, once there is one. */
+  /** Runs `what` on the simulated cluster, once the cluster has been created. */
   #onBoard(what: (board: Board) => Promise<void>): Promise<void> {
     return this.#do(async () => {
       if (this.board !== null) await what(this.board)
@@ -349,7 +369,8 @@ export class Runner {
   }
 
   /**
-   * Always calls the painters. Rerenders the components only if their state has changed, or `always` is set.
+   * Notifies the page of a change. Animations are always redrawn. Components are rerendered only if their
+   * state has changed, or if `always` is set.
    */
   #tell(always: boolean): void {
     const { view, error } = this

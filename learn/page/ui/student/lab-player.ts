@@ -1,4 +1,7 @@
-/** The run on the student's board. `catenary lab board` executes its moves. */
+/**
+ * Plays one run of a student's replicas in the browser. The events (moves) are executed by the `catenary lab
+ * board` process.
+ */
 import type { Grade } from '../../../grade/grade.ts'
 import type { BoardMove, Step } from '../../../grade/run-record.ts'
 import type { BoardAnswers, BoardState } from '../../../grade/student-board.ts'
@@ -8,7 +11,7 @@ const PLAY_MS = 900
 export class LabPlayer {
   grade: Grade | null = null
   state: BoardState | null = null
-  /** All moves of the run, including those after the step that is shown. */
+  /** All events (moves) of the run, including those after the step that is shown. */
   moves: readonly BoardMove[] = []
   notice: string | null = null
   isLoading = false
@@ -27,7 +30,8 @@ export class LabPlayer {
   }
 
   /**
-   * The next move of the run. After the last move, it is the delivery of something that is still in flight.
+   * The next event (move) of the run. After the last recorded event, it is the delivery of something that is
+   * still in flight.
    */
   get upcoming(): BoardMove | undefined {
     return (
