@@ -1,4 +1,7 @@
-/** Logins at this listener. If the cluster has no users, everybody is `default` and may do everything. */
+/**
+ * How Redis clients log in at this server. If the cluster has no users, every client is the user `default`
+ * and may do everything.
+ */
 
 import { ANYBODY, type Principal } from '../protocol/access.ts'
 import type { ClientSocket } from './ports.ts'
@@ -18,7 +21,10 @@ export interface Access {
   login(user: string, password: string, remote: string): Promise<LoginResult>
   /** All users, in the order of their names. */
   users(): readonly Principal[]
-  /** Registers a callback for when a user's grants change (`grants`) or a user is removed (`gone`). */
+  /**
+   * Registers a callback that is called when a user's permissions change (`grants`) or a user is removed
+   * (`gone`).
+   */
   onChange(listener: (principal: Principal, change: 'grants' | 'gone') => void): void
 }
 

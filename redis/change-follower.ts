@@ -1,11 +1,13 @@
 /**
- * Follows the change feed for keyspace events and client-side caching, as long as a client needs it. A proxy
- * follows all chains. Any other server follows the chains whose reads it answers.
+ * Reads the change feed (the stream of committed changes) while a Redis client needs it for keyspace events
+ * or client-side caching. A proxy reads the feed of all chains. Any other server reads the feed of the chains
+ * whose reads it answers.
  *
  * A silent feed does not prove that nothing has changed, because its replica may be cut off or far behind. So
- * the follower also sends a strong read (a *probe*) to each chain twice a second. When the feed reaches the
- * commit point of that read, every change that was acknowledged before the read began has been delivered: the
- * chain is *confirmed* up to that time. Listeners react when the last confirmation is too old.
+ * this module also sends a strong read (a *probe*) to each chain twice a second. When the feed reaches the
+ * commit point of that read, it has delivered every change that was acknowledged before the read began. The
+ * chain is then *confirmed* up to that time. Each `ChangeListener` reacts when the last confirmation is too
+ * old.
  */
 
 import type { FeedItem } from '../client/chain-feed.ts'
@@ -35,8 +37,8 @@ export interface ChangeListener {
   /** Whether any client needs the changes now. */
   readonly isListening: boolean
   /**
-   * The number of work steps that one change can cost, for all clients together. If absent, the cost is
-   * small.
+   * An estimate of the work that one change can cause, as a number of steps for all clients together. If
+   * absent, the work is small.
    */
   readonly fanOut?: number
   /** Receives committed changes. The changes of one key arrive in order. */
@@ -46,19 +48,25 @@ export interface ChangeListener {
    */
   onLost(chain: ChainId | null): void
   /**
-   * Called when the follower starts to follow more slots.
-   * @param added - the chain of these slots, if the feed has only just started there and so lacks earlier
-   * changes.
+   * Called when the change feed begins to cover more hash slots.
+   * @param added - the chain of these slots, if the feed of that chain has only just started and so lacks
+   * earlier changes. Otherwise null.
    */
   onBegun(added: ChainId | null): void
-  /** Called ten times a second, so that the listener can check `silentMs`. */
+  /**
+   * Called ten times a second, so that the listener can check how long the change feed has been unconfirmed
+   * (`silentMs`).
+   */
   onTick(): void
 }
 
-/** How far the feed of one chain is known to be complete. */
+/** Records up to which time the change feed of one chain is known to have delivered every change. */
 interface Progress {
   confirmedAtMs: number
-  /** The strong read that is in flight, or whose commit point `at` the feed has not reached yet. */
+  /**
+   * The current probe: a strong read that finds out the chain's commit point `at`. It stays here until the
+   * change feed has reached that point. `at` is null while the read is in flight.
+   */
   probe: { readonly beganAtMs: number; at: number | null } | null
   nextProbeAtMs: number
 }
@@ -74,8 +82,8 @@ interface FollowerListener {
 const TICK_MS = 100
 const PROBE_MS = 500
 /**
- * The longest wait for a page of changes. Log entries without visible changes advance the feed only when this
- * wait ends.
+ * The longest time that a request for changes waits at the replica. If new log entries contain no visible
+ * change, the feed moves past them only when this wait ends.
  */
 const WAIT_MS = asMillis(500)
 const RETRY_MS = 20
@@ -87,10 +95,16 @@ const BEGIN_MS = 2_000
 const LINGER_MS = 5_000
 /** The maximum number of changes that are delivered in one batch. */
 const BATCH = 100
-/** A batch is made smaller if it could cost the listeners more work steps than this. */
+/**
+ * Limits the work for one batch of changes. If the estimated steps for delivering a batch exceed this number,
+ * the batch gets fewer changes.
+ */
 const BATCH_STEPS = 20_000
 const ALL = asKey('')
-/** Almost no key sorts after this one, so a probe that scans from here returns an empty page. */
+/**
+ * A key that sorts after almost all others. A scan that only wants to learn a chain's commit point starts
+ * here, so that it returns no keys.
+ */
 const LAST_KEY = asKey('\xff'.repeat(16))
 
 export class ChangeFollower {
@@ -102,16 +116,24 @@ export class ChangeFollower {
   #ticker: Timer | null = null
   #neededAtMs = 0
   readonly #progress = new Map<ChainId, Progress>()
-  /** The slots whose changes are followed, even after they move to another chain. */
+  /**
+   * The hash slots whose changes the feed delivers. A slot stays in this list when it moves to another chain.
+   */
   #followed: readonly SlotRange[] = []
   /**
-   * For each slot, the version up to which changes were already delivered, or happened before the feed
-   * started.
+   * For each hash slot, the version that the change feed has reached. Changes up to that version were already
+   * delivered, or happened before the feed started.
    */
   readonly #passed = new Float64Array(SLOT_COUNT)
-  /** The chains that existed before all slots were followed. All changes of any other chain are new. */
+  /**
+   * The chains that already existed before the change feed covered all slots. Any other chain was created
+   * later, so all of its changes must be delivered.
+   */
   readonly #oldChains = new Set<ChainId>()
-  /** Whether a change was taken from the feed and waits for the scheduler. */
+  /**
+   * True while a change has been read from the feed but not delivered yet, because the delivery waits for the
+   * scheduler.
+   */
   #holdsChange = false
   #beginByMs = 0
   #waiting: (() => void)[] = []
@@ -140,13 +162,19 @@ export class ChangeFollower {
     return this.#isWorthWaiting ? new Promise((resolve) => this.#waiting.push(resolve)) : null
   }
 
-  /** True if a change of the key after this version may already have been delivered, or never will be. */
+  /**
+   * True if it is too late to wait for the key's changes after `version`. Either the feed has already moved
+   * past that version, or it does not cover the key's slot.
+   */
   hasPassed(key: Key, version: number): boolean {
     const slot = slotOf(key)
     return version < (this.#passed[slot] ?? 0) || !rangesHave(this.#followed, slot)
   }
 
-  /** Returns the age of the oldest confirmation among the given chains. Default: all followed chains. */
+  /**
+   * Returns how many milliseconds ago the change feed was last confirmed to be complete, for the chain where
+   * that is longest ago. By default it checks all chains that this server follows.
+   */
   silentMs(configs: readonly ChainConfig[] = this.#wanted): number {
     const ages = configs
       .filter((config) => !isUnused(config))
@@ -210,7 +238,8 @@ export class ChangeFollower {
   }
 
   /**
-   * Reports a gap in the changes to the listeners. The next probes find out which slots are still followed.
+   * Tells the listeners that some changes will never be delivered. It also forgets which slots the feed
+   * covers; the next periodic strong reads (probes) find that out again.
    */
   #lose(chain: ChainId | null): void {
     this.#forgetSlots()
@@ -250,7 +279,10 @@ export class ChangeFollower {
     return this.#listener.proxies && rangesHaveAll(this.#followed, ALL_SLOTS)
   }
 
-  /** Reads the commit point of a chain. The chain refuses if its slots are not those of `config`. */
+  /**
+   * Finds out a chain's commit point with a strong read, and makes sure that the change feed covers the
+   * chain. The chain refuses the read if its slots differ from those in `config`.
+   */
   async #probe(config: ChainConfig, progress: Progress): Promise<void> {
     const { store } = this.#listener
     const { chain } = config
@@ -269,7 +301,7 @@ export class ChangeFollower {
         throw error
       },
     )
-    if (this.#progress.get(chain)?.probe !== probe) return // changes were lost meanwhile
+    if (this.#progress.get(chain)?.probe !== probe) return // the feed was reset meanwhile
     if (page === null) {
       progress.probe = null
       return
@@ -319,10 +351,11 @@ export class ChangeFollower {
     const feed: ChangeFeed = new ChangeFeed([], {
       prefix: ALL,
       waitMs: WAIT_MS,
-      map: mapOf(store, () => []), // the probes add the chains
+      map: mapOf(store, () => []), // starts empty: `#probe` adds each chain
       askChanges: (chain, command) =>
         ask<ChangesResult>(store, (done) => store.changes(chain, command, done)),
-      // This feed begins without a snapshot.
+      // This feed delivers only new changes, and never reads the existing keys first. So it needs no way to
+      // read them.
       readPage: () => Promise.reject(new Error('the listener reads no snapshot')),
       readMembers: async function* () {},
       pause: () => sleep(ports.timers, RETRY_MS),

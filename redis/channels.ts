@@ -39,7 +39,10 @@ const BYTES_PER_US = 512
 /** The estimated speed of pattern matching, in character comparisons per microsecond. */
 const COMPARISONS_PER_US = 200
 
-/** Whether such a subscription may receive keyspace events. */
+/**
+ * True if a subscription to this channel name or pattern may receive keyspace events (Redis's notifications
+ * about changed keys).
+ */
 export function isOfEvents(kind: Kind, name: string): boolean {
   if (kind === 'shardChannels') return false
   if (kind === 'channels') return name.startsWith(EVENTS)
@@ -60,8 +63,8 @@ export class Channels {
     shardChannels: new Map(),
   }
   /**
-   * The user whose quota a client's subscriptions count against: the user who made the client's first
-   * subscription.
+   * For each client, the user whose subscription quota it uses. That is the user who was logged in at the
+   * client's first subscription.
    */
   readonly #owners = new Map<ClientState, string>()
   readonly #nameShares = new UserShares(NAMES_BYTES_MAX)
@@ -178,7 +181,10 @@ export class Channels {
     return count
   }
 
-  /** True if a message may have receivers, and the current work item has no time to deliver it. */
+  /**
+   * True if a message must be queued instead of delivered now. That is the case if it may have receivers, and
+   * either earlier messages are queued or the current time slice is too short for it.
+   */
   #mustWait({ kind, channel, payload }: Message): boolean {
     const byPattern = kind === 'channels' ? this.#patternSubscriptions : 0
     const receiversMax = (this.#subscribers[kind].get(channel)?.size ?? 0) + byPattern
@@ -216,7 +222,10 @@ export class Channels {
     return count
   }
 
-  /** Redis has no message for a gap, so a subscriber that may have missed something is disconnected. */
+  /**
+   * Disconnects each subscriber that may have missed one of these dropped messages. Redis's protocol has no
+   * other way to report lost messages.
+   */
   #onLost(messages: readonly Message[]): void {
     const groups = new Set(messages.map(({ kind, channel }) => this.#subscribers[kind].get(channel)))
     const clients = [...groups, ...this.#subscribers.patterns.values()].flatMap((group) => [...(group ?? [])])
@@ -224,13 +233,17 @@ export class Channels {
   }
 
   /**
-   * Yields the names that have subscribers at this client's port. Clients see each port as a separate node.
+   * Yields the channels or patterns that have subscribers at the TCP port that `asker` uses. A server may
+   * have two Redis ports, and clients see each one as a separate cluster node.
    */
   *names(asker: ClientState, kind: Kind): Generator<string, void> {
     for (const name of this.#subscribers[kind].keys()) if (this.count(asker, kind, name) > 0) yield name
   }
 
-  /** Counts the subscribers at the port of this client. */
+  /**
+   * Counts the subscribers of a channel or pattern. A server may have two Redis ports, and only the
+   * subscribers at this client's port are counted.
+   */
   count({ follows }: ClientState, kind: Kind, name: string): number {
     let count = 0
     for (const client of this.#subscribers[kind].get(name) ?? []) if (client.follows === follows) count++

@@ -24,7 +24,10 @@ export const KINDS = ['channels', 'patterns', 'shardChannels'] as const
 /** The kind of a subscription. */
 export type Kind = (typeof KINDS)[number]
 
-/** Holds a client's settings, and sends it messages. Channels and tracking need no more than this. */
+/**
+ * Holds a Redis client's settings, and sends it messages. Pub/sub and client-side caching use only this part
+ * of a connection.
+ */
 export abstract class ClientState {
   name = ''
   /** The version of RESP. */
@@ -35,7 +38,10 @@ export abstract class ClientState {
   readOnly = false
   /** The options of CLIENT TRACKING, or null if tracking is off. */
   tracking: TrackingMode | null = null
-  /** The choice of CLIENT CACHING for the next command. */
+  /**
+   * The argument of the last CLIENT CACHING command. It decides whether the keys that the next command reads
+   * are tracked for client-side caching.
+   */
   caching: 'yes' | 'no' | null = null
   readonly subscriptions: Readonly<Record<Kind, Set<string>>> = {
     channels: new Set(),
@@ -45,8 +51,8 @@ export abstract class ClientState {
   abstract principal: Principal | null
   abstract readonly closed: boolean
   /**
-   * True if the client uses the second port, where this server appears as a replica of the chains that it
-   * follows.
+   * True if the client is connected to this server's second Redis port. There the server appears as a Redis
+   * replica, for the chains of which it is not the head.
    */
   abstract readonly follows: boolean
 

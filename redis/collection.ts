@@ -16,7 +16,10 @@ import type { Space } from './space.ts'
 
 /** One stored part of a collection, such as a field of a hash. */
 interface KeptPart {
-  /** The rest of the part's key, after the letter that gives its kind. */
+  /**
+   * Identifies the part within its collection. The part's key in the store is the collection's prefix, a
+   * letter for the kind of part, and this id.
+   */
   readonly id: string
   readonly value: Uint8Array
 }
@@ -28,27 +31,30 @@ export interface CollectionMember {
   readonly position: number
 }
 
-/** The number of parts that are read in the first page, and in later pages. Most iterations end early. */
+/**
+ * The parts of a collection (such as the fields of a hash) are read in pages of these sizes. The first page
+ * is small, because most callers stop after a few parts.
+ */
 const FIRST_PAGE = 16
 const PAGE = 256
 
 /**
- * If a deleted collection has more parts than this, the head deletes them later, because the size of a log
- * entry is limited.
+ * A deleted collection with more parts (such as hash fields) than this is not removed in one log entry, whose
+ * size is limited. The head deletes the parts later.
  */
 const DELETED_MAX = 1000
 /** To pick random members, a collection up to this size is read completely. */
 const SHUFFLED_MAX = 256
-/** A random member is picked among this many members after a random position. */
+/** To pick a random member, we read this many members from a random position on, and choose one of them. */
 const NEIGHBOURS = 16
 
-/** The value of a member that has only a name. */
+/** The empty value, for members that have only a name, such as the members of a set. */
 export const NO_VALUE = new Uint8Array(0)
 
 /**
- * A collection as a program reads and changes it. Its members are ordered by a hash of their names. So a
- * member's position is a number, which can be the cursor of a scan, and a random position leads to a random
- * member.
+ * A hash, set, sorted set or list, as Redis commands read and change it. Members are ordered by a numeric
+ * hash of their names, called their position. A position can serve as the cursor of a scan, and a random
+ * position leads to a random member.
  */
 export class Collection {
   readonly key: Key
@@ -56,8 +62,9 @@ export class Collection {
   /** Number of members. */
   size: number
   /**
-   * A number whose meaning depends on the type. For a list, it is the number of the first item. For other
-   * types, it is 1 once Redis would no longer use its compact encoding. Redis never returns to that encoding.
+   * An extra number whose meaning depends on the collection's type. The items of a list are numbered, and
+   * this is the number of the first item. For other types, it is 1 if Redis would have stopped using its
+   * compact encoding, which Redis never uses again for that key.
    */
   detail: number
   readonly #root: Root
@@ -170,8 +177,8 @@ export class Collection {
   }
 
   /**
-   * Yields the parts of one kind in the order of their ids, starting at the first id that is not less than
-   * `from`.
+   * Yields the collection's stored items (parts) of one kind, such as its members or its score index. They
+   * are ordered by id, starting at the first id that is not less than `from`.
    */
   *parts(kind: string, from: string): Generator<KeptPart, void> {
     const prefix = this.#keyOf(kind, '')
@@ -186,8 +193,8 @@ export class Collection {
   }
 
   /**
-   * Removes the given members, which must exist and be distinct, and calls `close`. If that empties a large
-   * collection, only its root is deleted.
+   * Removes the given members, which must exist and be distinct, and calls `close`. If they are all members
+   * of a large collection, only the item at the collection's own key (its root) is deleted now.
    */
   removeAll(names: readonly string[], remove = (name: string) => this.delete(name)): void {
     if (names.length === 0) return
@@ -197,7 +204,8 @@ export class Collection {
   }
 
   /**
-   * Rewrites the root, which is required after any change of a part. A collection without members is deleted.
+   * Writes the collection's root: the item at its own key, which holds its size. Call this after any change
+   * of a member. A collection without members is deleted instead.
    */
   close(): void {
     if (this.size === 0) {

@@ -23,16 +23,19 @@ type Flag =
   | 'movablekeys'
   | 'allow_busy'
 
-/** Reads and changes a snapshot of the keys, and writes the reply. Throws `ReplyError`. */
+/**
+ * The implementation of a command. It reads and changes the keys in `space`, and writes the reply. It throws
+ * `ReplyError` to answer with an error.
+ */
 export type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
 /**
- * Reads the collection that the first argument names. It yields after each member, so that the read can
- * pause.
+ * A command that reads a whole collection (such as a hash), written as a generator. It yields after each
+ * member, so that a long read can pause.
  */
 export type Steps = (space: Space, args: Args, reply: ReplyWriter) => Generator<void, void>
 
-/** The description of a command that a replica needs. */
+/** Describes a Redis command: its name, its arguments and keys, and how a replica executes it. */
 export interface Command {
   readonly name: string
   /** The number of arguments, including the command name. A negative value -n means at least n. */
@@ -40,7 +43,10 @@ export interface Command {
   readonly flags: readonly Flag[]
   /** Positions of its keys among the arguments; a negative `last` counts from the end. */
   readonly keys?: { readonly first: number; readonly last: number; readonly step: number }
-  /** Finds the keys of a command that `keys` cannot describe. */
+  /**
+   * Finds the keys among the arguments, for a command whose keys are not at the regular positions that `keys`
+   * can describe. EVAL is an example.
+   */
   readonly keysOf?: (args: Args) => Key[]
   readonly group: string
   readonly summary: string
@@ -69,7 +75,10 @@ export interface Request<Known extends Command = Command> {
   readonly args: Args
 }
 
-/** Builds a command's `run` and `steps` from one generator. */
+/**
+ * Builds both forms of a command from one generator: `steps`, which can pause, and `run`, which runs to the
+ * end.
+ */
 export const inSteps = (steps: Steps): Pick<Command, 'run' | 'steps'> => ({
   steps,
   run: (space, args, reply) => {

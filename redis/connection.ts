@@ -69,10 +69,15 @@ export class Connection extends ClientState implements RedisSession {
   #closed = false
   #working = false
   #paused = false
-  /** Whether requests wait for the scheduler. */
+  /**
+   * True while this connection has yielded to other connections, and waits for the scheduler to resume it.
+   */
   #isQueued = false
   #countedInput = 0
-  /** The mode of CLIENT REPLY. `none-yet`: the reply of the next request will be left out. */
+  /**
+   * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP first sets `none-yet`, which becomes
+   * `all-but-next` for the request whose reply is left out.
+   */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
   constructor(
@@ -145,7 +150,10 @@ export class Connection extends ClientState implements RedisSession {
     return this.#socket.writableLength
   }
 
-  /** Closes the connection in a later iteration, because the caller may be in the middle of its work. */
+  /**
+   * Logs the reason and closes the connection. It does so in a later iteration of the event loop, because the
+   * caller may be in the middle of its work.
+   */
   giveUp(reason: string): void {
     this.listener.ports.nextIteration(() => {
       if (this.#closed) return
@@ -172,8 +180,8 @@ export class Connection extends ClientState implements RedisSession {
    */
   #onSentAll(): void {
     this.#hasSentAll = true
-    // The client may have disappeared. Only sending a reply would detect that, and there may be none, so set
-    // a timeout.
+    // The client may have closed the connection completely. We would notice that only when we send a reply,
+    // and there may be no reply to send. So set a timeout.
     this.#socket.setTimeout(LIMITS.deadlockMs)
     this.queue.wake()
   }
@@ -207,7 +215,8 @@ export class Connection extends ClientState implements RedisSession {
     try {
       this.#loop(reply)
     } catch (error) {
-      // The error did not come from one command, so it is unknown which requests have been sent or answered.
+      // This error cannot be attributed to one command. So we no longer know which requests were executed or
+      // answered, and the connection cannot continue.
       reply.rewind(0)
       this.kill()
       this.listener.host.errorFor(error)
@@ -223,7 +232,7 @@ export class Connection extends ClientState implements RedisSession {
     for (;;) {
       if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
       if (reply.length > LIMITS.flushBytes) this.#flush(reply)
-      if (this.#socket.writableLength > LIMITS.outputPauseBytes) return // until `drain`
+      if (this.#socket.writableLength > LIMITS.outputPauseBytes) return // continues at the socket's `drain` event
       if (this.queue.isOver) return this.#rest()
       if (this.pipeline.hasMore) continue
       const args = this.#held ?? this.#next()
@@ -239,7 +248,10 @@ export class Connection extends ClientState implements RedisSession {
     }
   }
 
-  /** Yields to other connections, because a small packet can contain hours of work. */
+  /**
+   * Pauses this connection so that others can run. One small packet can contain requests that need hours of
+   * work.
+   */
   #rest(): void {
     this.#isQueued = true
     this.queue.wake()
@@ -350,8 +362,8 @@ export class Connection extends ClientState implements RedisSession {
   }
 
   /**
-   * Counts a request, and resets CLIENT CACHING. That setting applies to the next request other than CLIENT,
-   * or to the whole next transaction.
+   * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
+   * only to the next command other than CLIENT, or to the whole next transaction.
    */
   #taken(isClient: boolean): true {
     this.listener.statistics.commands++
@@ -415,7 +427,10 @@ export class Connection extends ClientState implements RedisSession {
     if (this.#socket.writableLength > 0) this.listener.unread.look(this)
   }
 
-  /** Stops reading from the socket while too many requests wait, and counts their bytes. */
+  /**
+   * Applies backpressure: stops reading from the socket while too many bytes of requests wait, and resumes
+   * later. It also updates the total of such bytes for all connections.
+   */
   #balance(): void {
     if (this.#closed) return
     const bytes = this.inputBytes
@@ -444,7 +459,8 @@ export class Connection extends ClientState implements RedisSession {
 
   say(write: (reply: ReplyWriter) => void): void {
     if (this.#closed || this.#ending) return
-    // Keep the order: the replies that were just written have not been sent yet.
+    // Earlier replies may still be in the shared reply buffer. Append the message there, so that it does not
+    // overtake them.
     if (this.#working && !this.#isSilent) return write(this.listener.reply)
     const reply = new ReplyWriter(256)
     reply.protocol = this.protocol

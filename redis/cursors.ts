@@ -15,7 +15,10 @@ import { sha1 } from './sha1.ts'
 
 /** The position of a scan. It names no chain, so it stays valid when slots move. */
 export interface ScanPosition {
-  /** The slots that were visible at this port when the scan began. */
+  /**
+   * The hash slots that the scan covers: those whose keys the client's connection could see when the scan
+   * began.
+   */
   readonly slots: readonly SlotRange[]
   /** The last key that was returned, or null at the start. */
   readonly after: Key | null
@@ -59,8 +62,8 @@ export class Cursors {
   }
 
   /**
-   * Returns the position of the scan at this server's last answer. `isExact` is true if no other server has
-   * answered a page since then.
+   * Returns the position that a SCAN had when this server last answered it, or null if the scan is not
+   * remembered. `isExact` is true if no other server has answered a page of it since then.
    */
   lastOf(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
     const last = this.#scans.get(Number(cursor) % SCANS)

@@ -1,6 +1,6 @@
 /**
- * A queue of pub/sub messages. Delivering one message can take too long for one work item, so it is done in
- * steps.
+ * A queue of pub/sub messages. Delivering one message to all subscribers can take longer than one time slice
+ * of the scheduler, so it is done in steps.
  */
 import type { Scheduler, WorkQueue } from '../server/scheduler.ts'
 
@@ -53,8 +53,8 @@ export class Deliveries {
     this.#waiting.add({ message, onDelivered, delivery: null })
     this.#bytes += bytesOf(message)
     if (this.#bytes <= WAITING_BYTES_MAX) return this.#queue.wake()
-    // Drop the queue. Backpressure is possible only for publishers at this server, and only outside
-    // transactions and scripts.
+    // The queue is full, so drop all its messages. We cannot always slow down the publishers instead: that
+    // works only for clients of this server, and only outside transactions and scripts.
     const lost = [...this.#waiting]
     for (const waiting of lost) this.#end(waiting, 0)
     this.#subscribers.onLost(lost.map(({ message }) => message))

@@ -1,7 +1,7 @@
 /**
- * Distinguishes exceptions that must stop the server from those that only fail a request. A command works on
- * a private buffer, so its failure changes nothing. An exception in the store may leave the store half
- * changed.
+ * Distinguishes exceptions that must stop the server from those that only fail a request. An exception in a
+ * Redis command is harmless, because the command collects its changes in a private buffer. An exception in
+ * the store is fatal, because it may leave the store half changed.
  */
 import { InvariantViolation } from '../protocol/invariants.ts'
 

@@ -74,7 +74,10 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
   return ((last >>> (starts.length % WORD_BITS)) & 1) === 1
 }
 
-/** Finds the index in the pattern at which each position begins, and the positions that follow a `*`. */
+/**
+ * Splits a pattern into elements that each match one character, such as `a`, `?` or `[a-z]`. `starts` has the
+ * index in the pattern of each element. `starred` has the numbers of the elements that follow a `*`.
+ */
 function positionsOf(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
   const [starts, starred]: [number[], number[]] = [[], []]
   for (let at = 0; at < pattern.length; ) {

@@ -45,8 +45,9 @@ export class Holding {
   }
 
   /**
-   * Counts the values of a read result, because many reads may complete at once. @returns the result, or a
-   * failure if the limit is exceeded.
+   * Adds the size of the values in a read result to the memory held by unsent replies. That memory is
+   * limited, because many reads may complete at once.
+   * @returns the result, or a failure if the limit is exceeded.
    */
   values(result: ReadResult | Failure): ReadResult | Failure {
     if (result.type !== 'values') return result

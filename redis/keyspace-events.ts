@@ -21,8 +21,8 @@ import { latin1 } from './numbers.ts'
 import type { ListenerServices } from './session.ts'
 
 /**
- * Subscribers are disconnected whenever the changes of a chain have not been confirmed for this long. An
- * ordinary failover takes less.
+ * Subscribers of keyspace events are disconnected if the change feed of a chain has not been confirmed as
+ * complete for this long. An ordinary failover takes less time, so it does not disconnect them.
  */
 const SILENCE_MS = 6_000
 
@@ -129,8 +129,9 @@ export class KeyspaceEvents implements ChangeListener {
   }
 
   /**
-   * Disconnects subscribers that have missed earlier events. At a proxy this applies to any new slot, and at
-   * another server only to the chains whose events it sends.
+   * Called when the change feed begins to cover more slots. Existing subscribers have missed the earlier
+   * events of these slots, so they are disconnected. A proxy always does this. Another server does it only if
+   * it sends the events of the chain `added`.
    */
   onBegun(added: ChainId | null): void {
     if (this.#listener.proxies || this.#reported.some(({ chain }) => chain === added))
@@ -146,8 +147,8 @@ export class KeyspaceEvents implements ChangeListener {
   }
 
   /**
-   * Returns the chains whose events this server sends now. If they have lost slots, it disconnects the
-   * subscribers.
+   * Returns the chains whose keyspace events this server sends now. If it no longer sends the events of some
+   * slots, it disconnects the subscribers, because they would miss these events.
    */
   #checkReported(): readonly ChainConfig[] {
     const reported = this.#reported

@@ -1,6 +1,7 @@
 /**
- * The keys that are visible at a connection's port: all keys at a proxy, and otherwise the keys of some
- * chains. They are read with the client library's scan, which continues correctly when slots move.
+ * Lists and counts the keys that a connection can see. A client of a proxy sees all keys. Any other client
+ * sees only the keys of some of this server's chains. The keys are read with the client library's scan, which
+ * continues correctly when slots move.
  */
 import { endOfPage, type Scanned, scanAll } from '../client/scan.ts'
 import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
@@ -33,19 +34,22 @@ export interface KeyRange {
   /** An estimate of how many keys the caller will take. Default: all. */
   readonly count?: number
   /**
-   * True if the slots come from a client's cursor. A retry would then ask for the same slots, and could not
-   * succeed if they have moved.
+   * True if `slots` comes from a client's SCAN cursor. If these slots have moved to another server, a retry
+   * with the same cursor cannot succeed.
    */
   readonly hasCursor?: boolean
 }
 
 export const PAGE_KEYS = 1000
-/** A command gives up if the chains keep rejecting its slot map for this long. */
+/**
+ * A command such as SCAN retries while slots move between chains. It gives up if the chains still report a
+ * move after this long.
+ */
 export const MOVE_PATIENCE_MS = 10_000
 const PAGE_KEYS_MIN = 16
 const ALL = asKey('')
 
-/** Returns the chains whose keys are visible at this port. */
+/** Returns the chains whose keys this connection sees in commands such as KEYS and SCAN. */
 export function shownRoutes(session: Pick<RedisSession, 'listener' | 'follows'>): readonly Route[] {
   const { routes } = session.listener.topology
   if (session.listener.proxies) return routes
@@ -130,7 +134,8 @@ export async function* databaseKeys(session: RedisSession, range: KeyRange): Asy
 }
 
 /**
- * A scan after this key returns an empty page, so it never waits for the head to decide about expired keys.
+ * The greatest possible key. A scan that only wants a chain's key count starts after it. That scan finds no
+ * keys, so it never has to ask the head whether a key has expired.
  */
 const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
 

@@ -1,13 +1,17 @@
 /**
- * Lists, stored as collections. Each item is a part whose id is a number, and the numbers are consecutive.
- * The root stores the first number. So a push at either end writes one part, and any index takes one lookup.
+ * Redis lists. Each list item is stored under a separate key that contains its number, and the numbers are
+ * consecutive. The list's own key stores the number of the first item. So a push at either end does not
+ * rewrite other items, and any index takes one lookup.
  */
 import { MEMBERS, numberText } from '../protocol/collections.ts'
 import type { Collection } from './collection.ts'
 
 export type End = 'left' | 'right'
 
-/** The number of the first item of a new list. It leaves room to grow in both directions. */
+/**
+ * List items are stored under consecutive numbers, and a new list starts at this number. It leaves room to
+ * grow in both directions.
+ */
 const MIDDLE = 2 ** 52
 
 const idAt = (list: Collection, index: number): string => numberText(list.detail + index)

@@ -34,7 +34,10 @@ import { WritesOnWay } from './writes-on-way.ts'
 export interface ListenerOptions {
   readonly store: RedisStore
   readonly host: string
-  /** The host that also runs the programs of this server’s replicas. */
+  /**
+   * The state for running batches of Redis commands (programs), such as the script cache. The listener shares
+   * it with this server's replicas.
+   */
   readonly programs: ProgramHost
   /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
@@ -95,7 +98,7 @@ export class Listener implements ConnectionListener {
   readonly #options: ListenerOptions
   readonly #connections = new Map<number, Connection>()
   #nextId = 1
-  /** True once this server has known the server of every slot. It never becomes false again. */
+  /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
   #knowsCluster = false
 
   constructor(options: ListenerOptions) {
@@ -223,7 +226,8 @@ export class Listener implements ConnectionListener {
     const { topology } = this
     const route = topology.routeOf(keys, !this.proxies)
     if (route.isHead || this.proxies) return route
-    // Clients see the head of any chain as a master, so they never send READONLY to it.
+    // A server that is the head of any chain appears as a Redis master, and clients never send READONLY to a
+    // master. So such a server answers reads of its other chains even without READONLY.
     const mayRead = route.isReader && !isWrite(command) && (client.readOnly || topology.leadsAny)
     if (mayRead) return route
     this.statistics.redirections++

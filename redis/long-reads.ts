@@ -14,7 +14,10 @@ import type { ReplyWriter } from './reply-writer.ts'
 import type { Args } from './request-reader.ts'
 import type { Space } from './space.ts'
 
-/** Thrown to end a program whose read has to be sent again. */
+/**
+ * Thrown when a long read of a collection has not finished. It ends the current request, which the Redis
+ * listener then sends again.
+ */
 export class ReadUnfinished extends ProgramStopped {
   /**
    * The answer to the listener: no replies if the read has paused, or `CHANGED` if its work was discarded.
@@ -44,7 +47,10 @@ const KEPT_BYTES_MAX = 128 * 1024 * 1024
 /** The estimated memory of one read, in addition to its reply. A read holds one page of members. */
 const READ_BYTES = 1024 * 1024
 const IDLE_MS_MAX = 30_000
-/** An upper bound for the length of a key and a member name together. */
+/**
+ * A read may pause only if its request has at most this many bytes. That is enough for a key and a member
+ * name.
+ */
 const REQUEST_BYTES_MAX = 8192
 
 export class LongReads {
@@ -53,7 +59,8 @@ export class LongReads {
   #bytes = 0
 
   /**
-   * Starts or resumes a read. Every call must get the same writer, which must be empty.
+   * Starts a long read of a collection, or resumes the paused read of an identical request. `reply` must be
+   * empty, and must be the same object in every call.
    *
    * @throws {ReadUnfinished} the request has to be sent again.
    */
@@ -69,7 +76,8 @@ export class LongReads {
     let isDone = false
     while (!isDone && !read.space.mustPause) isDone = read.steps.next().done === true
     if (isDone && earlier === null) return
-    // A finished read is kept, too, because other clients may be waiting for it.
+    // Save the reply so far. Do this even if the read has now finished, because other clients with the same
+    // request may still come back for it.
     const written = Buffer.from(reply.written)
     const usedAtMs = space.host.ports.timers.nowMs()
     this.#reads.set(nameOf(args, reply), { ...read, version: versionIn(space, args), written, usedAtMs })

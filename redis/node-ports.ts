@@ -4,7 +4,10 @@ import { nodeScriptTimer } from './lua/node-script-timer.ts'
 import { threadTimeMs } from './lua/thread-time.ts'
 import type { ProcessFacts, RedisPorts } from './ports.ts'
 
-/** The real implementation of the ports, for Node.js. */
+/**
+ * Gives the Redis listener the real timers, clocks and random numbers of Node.js. The simulator passes its
+ * own instead.
+ */
 export const nodeRedisPorts: RedisPorts = {
   ...nodeLoop,
   rng: { next: () => Math.random() },

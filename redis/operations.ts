@@ -1,7 +1,8 @@
 /**
- * Converts requests to one command of the store, and its result to replies. In general, requests become a
- * program that a replica runs. The most frequent ones have a fast path: GET becomes the store's `get`, and
- * SET becomes its `put`. The pipeline handles both cases in the same way.
+ * Converts Redis requests to one command of the store, and converts its result to Redis replies. In general,
+ * the requests become a *program*: a batch that a replica runs atomically. The most frequent requests have a
+ * fast path: GET becomes the store's `get`, and SET becomes its `put`. The pipeline handles both cases in the
+ * same way.
  */
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../protocol/commands.ts'
 import { asMillis, type Key, NO_SEQ, type Seq } from '../protocol/ids.ts'
@@ -36,7 +37,7 @@ export type Outcome =
   | Done
   /** A watched key had changed, so nothing was done. */
   | { readonly type: 'changed' }
-  /** The program as a whole was refused with this error. */
+  /** The whole batch of requests was refused with this error. */
   | { readonly type: 'refused'; readonly reason: string }
   | Failure
 
@@ -66,8 +67,9 @@ const withArguments = (request: KeyedRequest): Request =>
     : request
 
 /**
- * Converts work to a write command. The result does not refer to the request reader's buffer. @throws
- * {ReplyError} SET has invalid options.
+ * Converts Redis requests to one write command of the store. The command does not refer to the connection's
+ * input buffer, so that buffer may be reused.
+ * @throws {ReplyError} SET has invalid options.
  */
 export function writeOf(work: Work, session: RedisSession): WriteCommand {
   if (work.watched !== null) return programOf(work, work.requests, session)

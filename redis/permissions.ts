@@ -110,7 +110,9 @@ export function mayHear(principal: Principal, kind: Kind, channel: string): bool
 }
 
 /**
- * Returns the prefix of the keys whose events these channels carry, or null if they carry no keyspace events.
+ * Finds out which keys a subscription could reveal through keyspace events. `begins` is the channel name, or
+ * the literal beginning of a pattern.
+ * @returns the common prefix of these keys, or null if the subscription gets no keyspace events.
  */
 function areaOfEvents(begins: string, isPattern: boolean): Key | null {
   for (const [database, keyspace] of KEYSPACES.entries())

@@ -3,12 +3,15 @@ import type { RedisPorts } from './ports.ts'
 
 /** The CPU time is read this often. Most work ends before it is read for the first time. */
 const MS_BETWEEN_READINGS = 10
-/** Work that has used more CPU time than this would exceed `PIECE_MS_MAX` before the next reading. */
+/**
+ * Work must stop once it has used this much CPU time. The clock is read only at intervals, so otherwise the
+ * work could exceed its time slice (`PIECE_MS_MAX`) before the next reading.
+ */
 export const USED_MS_MAX = PIECE_MS_MAX - MS_BETWEEN_READINGS
 
 /**
- * Measures one uninterrupted piece of work whose cost cannot be counted. It measures CPU time, so a busy
- * machine does not abort the work.
+ * Measures the time of work that runs without yielding to the event loop, so that the work can stop before it
+ * blocks other clients for too long. It measures CPU time, so a busy machine does not abort the work.
  */
 export class PieceClock {
   readonly #ports: Pick<RedisPorts, 'timers' | 'cpuMs'>
@@ -35,7 +38,7 @@ export class PieceClock {
     return this.#usedMs
   }
 
-  /** Whether the piece has used up its time. */
+  /** Whether the work has used up its time slice, and must stop. */
   get isOver(): boolean {
     return this.usedMs() > USED_MS_MAX
   }

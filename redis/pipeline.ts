@@ -45,18 +45,30 @@ interface Batch extends GrowingWork {
   readonly transaction: Transaction | null
   isSent: boolean
   outcome: Outcome | null
-  /** Counts the memory of a read's result until its reply is written. */
+  /**
+   * Accounts for the memory of a read's result until its reply is written, because that memory is limited for
+   * all connections together.
+   */
   held: Holding | null
   /** The error replies for the refused requests that directly follow this batch. */
   refusals: string[] | null
-  /** The number of times that a long read has come back unfinished. */
+  /**
+   * Counts how often this read was sent again. A read of a large collection can pause and return unfinished
+   * (long-reads.ts).
+   */
   tries: number
 }
 
 const REFUSALS_IN_ROW_MAX = 16
-/** A long read fails after this many tries. The tries of a proxy may be spread over all replicas. */
+/**
+ * A read of a large collection is sent again each time that it pauses, and fails after this many tries. The
+ * limit is high, because a proxy may spread its tries over all replicas.
+ */
 const TRIES_MAX = 48
-/** A change of the collection restarts the read, and counts as this many tries. */
+/**
+ * If a collection changes during a long read of it, the read must restart. That counts as this many tries
+ * toward `TRIES_MAX`.
+ */
 const TRIES_PER_CHANGE = 12
 
 export class Pipeline {
@@ -66,8 +78,8 @@ export class Pipeline {
   readonly #lane: WriteLane
   readonly #refused: RefusedWrites
   /**
-   * The closed batches, in order. They are either writes, which have all been sent, or reads, which are sent
-   * one at a time.
+   * The batches that accept no more requests, oldest first. Either they are all writes, which have already
+   * been sent, or they are all reads, which are sent one batch at a time.
    */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
@@ -117,8 +129,8 @@ export class Pipeline {
       if (!this.#mayGoToHead(chain)) return false
       this.#readsInRow = 0
     } else if (last?.isAtHead) {
-      // The client has just written here, so it believes that this server is the master. Redirect it, because
-      // its map is outdated.
+      // This read directly follows a write, so the client believes that this server is the head (the Redis
+      // master) for the key. It is not, so redirect the client, which then updates its slot map.
       if (!isHead && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
@@ -194,7 +206,10 @@ export class Pipeline {
     return true
   }
 
-  /** Prepares to send a long read once more (long-reads.ts), or refuses it. */
+  /**
+   * Prepares to resend a read of a large collection that came back unfinished (long-reads.ts). After too many
+   * tries, the read is refused instead.
+   */
   #tryAgain(batch: Batch): true {
     batch.held?.end()
     batch.held = null
@@ -219,10 +234,14 @@ export class Pipeline {
     return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
   }
 
-  /** Routes work to its chain and sends it. The pipeline must be empty. Work without keys runs locally. */
+  /**
+   * Sends requests to their chain as a batch of their own. The pipeline must be empty. Requests without keys
+   * run at this server.
+   */
   #startAlone(work: GrowingWork, transaction: Transaction | null): true {
     if (work.keys.length > 0) {
-      // A server that can execute a write can also answer the reads.
+      // If any request writes, route all of them like that write, to the head. The head can answer the reads
+      // too.
       const write = work.requests.find(({ command }) => isWrite(command))?.command
       const { chain } = this.#route(write ?? { flags: [] }, work.keys)
       return this.#start(batchOf(work, chain, write !== undefined, transaction))
@@ -268,9 +287,9 @@ export class Pipeline {
   }
 
   /**
-   * True if the head may execute this read in order among the writes. If the read waited for the earlier
-   * writes, the later writes would wait too, and an application that shares one connection would get only one
-   * write per round trip.
+   * True if this is a read of one small value, which may be sent to the head between pipelined writes.
+   * Otherwise the read waits for the earlier writes, and the later writes wait for the read. An application
+   * that mixes reads and writes on one connection would then get only one write per round trip.
    */
   #isSmallRead({ flags, group }: Command, chain: ChainId, keys: readonly Key[]): boolean {
     const readsOneValue =
@@ -305,8 +324,8 @@ export class Pipeline {
   }
 
   /**
-   * Handles the store's result. It is called inside a replica's step, so an error of one connection must not
-   * escape from it.
+   * Handles the store's result for a batch. A replica calls this in the middle of its own work. So an error
+   * that concerns only this connection must not be thrown to the caller.
    */
   #onResult(
     batch: Batch,
@@ -321,8 +340,8 @@ export class Pipeline {
   }
 
   /**
-   * Publishes a finished batch's messages, and records its writes for client-side caching. This does not wait
-   * for the client, which may have disconnected.
+   * Does what must follow a finished batch: sends the pub/sub messages that it published, and records its
+   * writes for client-side caching. This happens even if the client has disconnected.
    */
   #end(batch: Batch, outcome: Outcome): void {
     if (outcome.type === 'done') {
@@ -372,8 +391,8 @@ export class Pipeline {
   }
 
   /**
-   * Records the keys that the client has read. A key that the same batch also changed may already be stale,
-   * so it is invalidated at once.
+   * Records the keys that the client has read, for client-side caching. If the same batch also changed such a
+   * key, the client's copy may already be stale, so it gets an invalidation at once.
    */
   #track({ read, changed, at }: Done): void {
     const session = this.#session
@@ -417,8 +436,8 @@ const isUnfinished = ({ transaction }: Batch, outcome: Outcome): boolean =>
   transaction === null && (outcome.type === 'changed' || (outcome.type === 'done' && outcome.count === 0))
 
 /**
- * True if reads that failed as one batch may succeed separately. That is the case if they cost too much
- * together, or if one of them has a bad key or a slot that has moved.
+ * True if a failed batch of reads should be retried as separate reads. The batch may have failed only because
+ * the reads were too much work together, or because one of them has a bad key or a slot that has moved.
  */
 function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): boolean {
   if (transaction !== null || requests.length === 1) return false
@@ -427,8 +446,8 @@ function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): bo
 }
 
 /**
- * Converts an indefinite failure of a read-only batch to a retryable one. A read has no effect, so a retry is
- * always safe.
+ * If a batch has only reads and fails with an unknown outcome, converts that failure to one that clients may
+ * retry. A read has no effect, so a retry is always safe.
  */
 function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
   const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'

@@ -3,7 +3,10 @@ import type { RedisPorts } from './ports.ts'
 import { ReplyError } from './reply-error.ts'
 import { Scripts } from './scripts.ts'
 
-/** The state that the replicas and the Redis listener of one server process share to run programs. */
+/**
+ * The state that one server process needs to run batches of Redis commands (programs), such as its script
+ * cache. Its replicas and its Redis listener share it.
+ */
 export class ProgramHost {
   readonly ports: RedisPorts
   readonly scripts = new Scripts()
@@ -28,7 +31,10 @@ export class ProgramHost {
   }
 }
 
-/** Tests and simulations must not miss a fault. */
+/**
+ * The default handler for unexpected exceptions. It throws them again, so that tests and simulations notice
+ * every bug.
+ */
 function rethrow(error: unknown): never {
   throw error
 }

@@ -39,7 +39,10 @@ import type { ListenerServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
 
-/** The parts of a session that affect the replies. */
+/**
+ * The properties of a client's connection that affect the replies to its commands, such as its RESP version
+ * and its user.
+ */
 type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
   readonly listener: Pick<ListenerServices, 'host' | 'proxies'>
 }
@@ -96,7 +99,7 @@ function completedAll(given: readonly Request[], scripts: Scripts): readonly Req
   let bytes = 0
   return given.map((request, i) => {
     const whole = completed(request, scripts)
-    // One request alone is never refused.
+    // The first request is not counted, so that a single EVALSHA is never refused for its size.
     if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
     if (bytes > LIMITS.queuedBytesMax)
       throw new ReplyError(
@@ -129,15 +132,15 @@ function readRequest(reader: FieldReader): Request {
   return { command: commandOf(args), args }
 }
 
-/** Creates the function with which the replicas of a server run programs. */
+/** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
 export function programRunnerOf(host: ProgramHost): ProgramRunner {
   const longReads = new LongReads()
   return (call, state) => runProgram(call, state, host, longReads)
 }
 
 /**
- * Runs a program. If the program throws, the error becomes its reply and nothing is changed. Only failures of
- * the store propagate.
+ * Runs a batch of Redis commands (a program) atomically. If the batch throws, the error becomes its reply and
+ * nothing is changed. Only failures of the store are thrown to the caller.
  */
 export function runProgram(
   call: Call,
@@ -168,9 +171,9 @@ export function runProgram(
 const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member: false, grants })
 
 /**
- * Determines which keys scripts may use beyond their KEYS. A proxy sends its user's rights with a program,
- * but any client could do the same. So a key must be permitted both by those rights and by the sender's own
- * rights.
+ * Determines which keys a Lua script may use besides those that it declares in KEYS. A proxy sends the
+ * permissions of its Redis user along with the commands, but any other sender could forge such permissions.
+ * So a key must be allowed both by them and by the sender's own permissions.
  */
 function reachOf(
   call: Call,
@@ -183,8 +186,9 @@ function reachOf(
 }
 
 /**
- * Limits for decoding. Any native client can send a program, and it is decoded before its cost is counted.
- * The limits fit the largest transaction that a listener accepts, with its watched keys, scripts and grants.
+ * Limits for decoding a batch of Redis commands (a program). They are needed because any client of Catenary's
+ * own protocol can send one, and decoding happens before the work limit applies. They still allow the largest
+ * transaction that a Redis listener accepts, with its watched keys, scripts and permissions.
  */
 const PROGRAM_LIMITS = {
   itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax,
@@ -205,8 +209,8 @@ function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Progr
   if (state.isRepeated) refuseScripts(requests)
   const grants = readGrants(reader)
   const given = new Set(keys)
-  // The sender's rights were checked only for the declared keys. Watching a key also reveals information
-  // about it.
+  // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
+  // key. That includes watched keys, because watching reveals whether a key has changed.
   const isForeign = (key: Key) => !given.has(key)
   const hasForeign = ({ command, args }: Request) => keysOf(command, args).some(isForeign)
   if (versions.some(([key]) => isForeign(key)) || requests.some(hasForeign))
@@ -217,8 +221,9 @@ function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Progr
 }
 
 /**
- * Refuses scripts in a program that every member of a quorum runs. Scripts are not deterministic: their
- * timeout depends on the clock, their memory use depends on earlier scripts, and they can see addresses.
+ * Refuses Lua scripts under quorum replication, where every replica runs the commands itself and must get the
+ * same result. Scripts are not deterministic: their timeout depends on the clock, their memory use depends on
+ * earlier scripts, and they can see memory addresses.
  *
  * @throws {ReplyError} one of the requests is a script.
  */
@@ -230,15 +235,18 @@ function refuseScripts(requests: readonly Request[]): void {
 }
 
 /**
- * A batch of independent reads stops early at this cost (a few milliseconds), so that other clients are
- * served in between.
+ * A batch of independent reads stops early after this many units of work (a few milliseconds), so that other
+ * clients are served before its remaining reads.
  */
 const EARLY_END_COST = 4000
 
-/** The reply buffer, which all programs reuse. */
+/** The buffer for replies. Every batch of commands reuses it. */
 const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
 
-/** @throws {ReplyError} the program as a whole is refused. */
+/**
+ * Runs the Redis commands of one batch in order, and collects their replies and writes.
+ * @throws {ReplyError} the whole batch is refused.
+ */
 function runRequests(
   { requests, mode, user }: Omit<Program, keyof Call>,
   state: ProgramState,
@@ -246,7 +254,8 @@ function runRequests(
   reach: Reach | null,
   longReads?: LongReads,
 ): ProgramOutcome {
-  // A client can send a read-only program as a write. Its reply then becomes part of the log entry.
+  // Whether the reply may become part of a log entry. This is not limited to batches that write, because a
+  // client can also send read-only commands to the head as a write.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
   const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
   space.reach = reach

@@ -1,6 +1,6 @@
 /**
- * A store with the keys of all servers. It reaches other servers through a native client, which also handles
- * retries.
+ * The store of a Redis proxy, which answers for the keys of all servers. It reaches other servers through a
+ * *native client*: Catenary's own client library, which also handles retries.
  */
 
 import type { Destination, Operation } from '../client/core/events.ts'
@@ -36,11 +36,15 @@ const CONNECT_TIMEOUT_MS = 5_000
 interface ProxyStoreOptions {
   readonly local: RedisStore
   readonly ports: RedisPorts
-  /** Address of this server's native listener; null if the transport finds servers by name. */
+  /**
+   * The address at which this server accepts Catenary's own (native) protocol. Null if the transport finds
+   * servers by name.
+   */
   readonly address: Address | null
   /**
-   * Opens the native client's transport under the name `self`. It logs in as a process of the cluster,
-   * because the listener has already checked the Redis client's permissions.
+   * Opens the transport with which the proxy forwards requests to other servers, under the name `self`. It
+   * logs in as a process of the cluster, because the listener has already checked the Redis client's
+   * permissions.
    */
   dial(self: string, events: TransportEvents): Transport | Promise<Transport>
 }
@@ -48,13 +52,19 @@ interface ProxyStoreOptions {
 export class ProxyStore implements RedisStore {
   readonly #local: RedisStore
   readonly #options: ProxyStoreOptions
-  /** The native client, which is opened when it is first needed. */
+  /**
+   * The client (of Catenary's own library) that forwards requests to other servers. It is opened when it is
+   * first needed.
+   */
   #engine: Promise<Engine> | null = null
   /** The number and total size of the forwarded writes that are still in flight. */
   readonly #forwarded = { count: 0, bytes: 0 }
   #closed = false
   #nextLane = SLOT_COUNT
-  /** The native client once it knows the cluster, and the last cluster map that this server passed to it. */
+  /**
+   * The client that forwards requests, once it knows the cluster. The next field is the last cluster map that
+   * this server passed to that client.
+   */
   #started: Engine | null = null
   #sharedMap: ClusterMap | null = null
 
@@ -76,8 +86,9 @@ export class ProxyStore implements RedisStore {
   }
 
   /**
-   * Prefers the native client's map. If this server is cut off from the coordinators, its own map is
-   * outdated, but the client still learns newer ones.
+   * Returns the configurations of all chains, preferably as the forwarding client knows them. If this server
+   * is cut off from the coordinators, its own configurations are outdated, but that client still learns newer
+   * ones.
    */
   get chains(): readonly ChainConfig[] {
     const { map } = this.view
@@ -94,7 +105,8 @@ export class ProxyStore implements RedisStore {
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
     if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
     this.#local.changes(chain, command, (result) => {
-      // Another replica may keep more of the log.
+      // If the local replica no longer has the requested changes in its log, ask another replica, which may
+      // still have them.
       const isLost = result.type === 'failure' && result.code === 'POSITION_LOST'
       if (isLost || isElsewhere(result)) this.#readElsewhere(chain, command, done)
       else done(result)
@@ -135,7 +147,10 @@ export class ProxyStore implements RedisStore {
     this.openLane().write(chain, command, done)
   }
 
-  /** Each connection has its own lane in the client, so no connection waits for the writes of another. */
+  /**
+   * Opens a lane (a queue of ordered writes) for one Redis connection. Each connection has its own, so that
+   * it never waits for the writes of another connection.
+   */
   openLane(): WriteLane {
     // Rule: proxy-reorders
     const lanes = [this.#nextLane++]
@@ -181,7 +196,8 @@ export class ProxyStore implements RedisStore {
   }
 
   /**
-   * Passes a request to the native client. Calls keep their order, and so do the requests of each connection.
+   * Forwards a request to another server through Catenary's own client. Requests are passed on in the order
+   * of the calls, so those of each Redis connection stay in order.
    */
   #submit<Result>(
     request: (id: Operation['id']) => Operation,
@@ -236,19 +252,24 @@ export class ProxyStore implements RedisStore {
   }
 }
 
-/** Lets a request follow its keys if their slot moves. */
+/**
+ * Chooses where to forward a command. A command with a key is addressed to the key's slot instead of a chain,
+ * so that it still arrives if the slot moves to another chain.
+ */
 function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | WriteCommand): Destination {
   const [key] = command.type === 'changes' ? [] : keysOfCommand(command)
   return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOf(key) }
 }
 
 /**
- * Converts an error that remains after many retries. The application is told to retry later, unless the write
- * may have happened.
+ * Converts the error of a forwarded request, which has already been retried, to a failure for the Redis
+ * client. A temporary error tells the client to retry later, unless the request is a write that may have been
+ * applied.
  */
 function failureOf(error: StoreError, operation: Operation): Failure {
   const { code, outcome } = error
-  // A scan chooses its chains by itself, and has to know when slots have moved.
+  // Pass WRONG_CHAIN on unchanged for a scan. The scan chooses which chains to read, so it must learn that
+  // slots have moved.
   if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
     return { type: 'failure', code, message: error.message }
   const isDefinite = outcome === 'definite'

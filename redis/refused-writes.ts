@@ -21,27 +21,35 @@ export interface InputPositions {
 
 interface Refusal {
   readonly text: string
-  /** Requests that end up to here are refused. */
+  /**
+   * The refusal also applies to later requests that end at or before this byte offset in the connection's
+   * input.
+   */
   readonly untilByte: number
 }
 
 /**
- * TRYAGAIN blocks all keys, because the retry arrives over this connection, whose requests must stay in
- * order.
+ * The map key for a refusal that applies to all slots, as TRYAGAIN does. The client retries such a write over
+ * the same connection, where all requests must stay in order.
  */
 const ALL_SLOTS = -1
 
 export class RefusedWrites {
   readonly #input: InputPositions
   readonly #bySlot = new Map<number, Refusal>()
-  /** No refusal applies to requests beyond this position in the input. */
+  /**
+   * The byte offset in the connection's input after which requests are accepted again, whatever their slot.
+   */
   #untilByte = 0
 
   constructor(input: InputPositions) {
     this.#input = input
   }
 
-  /** Notes the error that answers a write of this key. */
+  /**
+   * Records that a write of this key was answered with the error `text`. If clients retry after that error,
+   * requests that have already arrived must not overtake the retry (see `check`).
+   */
   note(text: string, key: Key): void {
     const isForSlot = text.startsWith('MOVED ') || text.startsWith('CLUSTERDOWN ')
     if (!isForSlot && !text.startsWith('TRYAGAIN ')) return

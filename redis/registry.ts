@@ -1,6 +1,6 @@
 /**
- * The table of all commands. No command imports this file: scripts are given `findCommand`, and other
- * commands ask the listener.
+ * The table of all Redis commands. It imports every command, so no command may import it. Scripts get
+ * `findCommand` as an argument instead, and other commands ask the listener.
  */
 
 import { checkArity } from './command.ts'
@@ -61,8 +61,8 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
 /** Commands by a hash of their name's bytes, which is cheaper than making a string of the name. */
 const byHash = new Map<number, SessionCommand>()
 /**
- * The maximum number of arguments of a command that does not run in a program, and whose cost is therefore
- * not counted.
+ * The maximum number of arguments of a command that does not access keys. Such a command has no limit on its
+ * work, so its size is limited instead.
  */
 const ARGUMENTS_UNCOUNTED_MAX = 16_384
 const LOWER = 0x20
@@ -83,8 +83,8 @@ for (const command of COMMANDS.values()) {
 const NAME_SHOWN = 128
 
 /**
- * Finds the command of a request. It also checks the size of the request, because the keys are extracted
- * before any cost is counted.
+ * Finds the command that a request names. It also checks the request's size, because its keys are extracted
+ * before the limit on a request's work applies.
  *
  * @throws {ReplyError} the command is unknown, too large, or has the wrong number of arguments.
  */

@@ -35,8 +35,8 @@ export class ReplyWriter {
   }
 
   /**
-   * The whole buffer, which begins with `written`. A caller that can find the end of a reply itself uses this
-   * to avoid creating a view.
+   * The whole underlying buffer: the written bytes, followed by unused space. It is cheaper than `written`,
+   * which creates a new `Buffer` view. Use it only if you can find the end of the reply yourself.
    */
   get memory(): Buffer {
     return this.#buffer
@@ -77,8 +77,9 @@ export class ReplyWriter {
   }
 
   /**
-   * Writes a reply that a program has already encoded. @throws {ReplyError} the reply is an error, so that
-   * the caller can count it.
+   * Writes a reply that a replica has already encoded in RESP.
+   * @throws {ReplyError} the reply is an error. It is thrown so that the caller can count it in the
+   * statistics.
    */
   relay(made: Uint8Array | undefined): void {
     if (made?.[0] === MINUS) throw new ReplyError(textOf(made.subarray(1, -2)))

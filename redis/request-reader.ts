@@ -20,7 +20,10 @@ const LINE_BYTES_MAX = 64 * 1024
 const ARGUMENTS_MAX = 1024 * 1024
 const [CR, LF, STAR, DOLLAR, MINUS, ZERO, NINE] = [13, 10, 42, 36, 45, 48, 57]
 const NOTHING = Buffer.alloc(0)
-/** The arrays of argument positions keep this capacity between requests. */
+/**
+ * The arrays that hold the positions of a request's arguments are reused for the next request, up to this
+ * many entries.
+ */
 const ARGUMENTS_KEPT = 1024
 /** The memory that the position of one argument takes. */
 const ARGUMENT_OVERHEAD_BYTES = 16

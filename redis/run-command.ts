@@ -6,12 +6,12 @@ import type { ReplyWriter } from './reply-writer.ts'
 import type { Space } from './space.ts'
 
 /**
- * Runs one command and writes its reply. If the reply is an error, the command has changed nothing, and the
- * following commands still run.
+ * Runs one command of a batch (a program) and writes its reply. If the reply is an error, the command has
+ * changed nothing, and the following commands still run.
  *
- * @param longReads - allows a read to pause, if it is the only command of its program. By default it runs to
+ * @param longReads - allows a read to pause, if it is the only command of its batch. By default it runs to
  * its end.
- * @throws {ProgramStopped} the whole program is aborted, and its changes are discarded.
+ * @throws {ProgramStopped} the whole batch is aborted, and its changes are discarded.
  */
 export function runCommand(space: Space, request: Request, reply: ReplyWriter, longReads?: LongReads): void {
   const begun = reply.length
@@ -26,14 +26,18 @@ export function runCommand(space: Space, request: Request, reply: ReplyWriter, l
   }
 }
 
-/** Arguments that are read for one unit of a program's cost. */
+/**
+ * Reading this many arguments counts as one unit of work. The work of a request is limited (see `COST_MAX` in
+ * space.ts).
+ */
 const ARGUMENTS_PER_UNIT = 4
 
 function runOn(space: Space, { command, args }: Request, reply: ReplyWriter, longReads?: LongReads): void {
   space.spend(args.count / ARGUMENTS_PER_UNIT)
   space.spendBytes(args.byteLength)
   if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
-  // A script's keys are not tracked here, but when the script's own commands read them.
+  // Record the keys of a read for client-side caching. Skip scripts: their keys are recorded when the
+  // commands that they call read them.
   if (space.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
     for (const key of keysOf(command, args)) space.read.add(key)
   if (longReads !== undefined && command.steps !== undefined) longReads.run(command.steps, space, args, reply)

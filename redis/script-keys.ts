@@ -1,6 +1,7 @@
 /**
- * Decides which keys a script may use besides its KEYS. Grants and slots are checked here, at each command.
- * The replica checks after the run whether it has the keys, and may use them now (`undeclared-keys.ts`).
+ * Decides which keys a Lua script may use besides those that it declares in KEYS. This file checks the user's
+ * permissions and the key's slot, at each command of the script. After the script has run, the replica checks
+ * that it has these keys and may use them now (`undeclared-keys.ts`).
  */
 
 import { refuseKey } from '../chain/commands/refusals.ts'
@@ -11,19 +12,22 @@ import { KEY_BYTES_MAX } from '../protocol/limits.ts'
 import { slotOf } from '../protocol/slots.ts'
 import { ReplyError } from './reply-error.ts'
 
-/** Determines which keys the scripts of a program may use beyond their KEYS. */
+/** The rules that decide which keys a Lua script may use besides those that it declares in KEYS. */
 export interface Reach {
   readonly undeclared: UndeclaredKeys
-  /** Each of these needs a grant for the key: the user of a Redis listener, and the sender of the program. */
+  /**
+   * The users who must all have permission for such a key: the Redis client's user, and the user who sent the
+   * commands to the replica.
+   */
   readonly users: readonly Principal[]
   /**
-   * True if the program comes from a proxy. Scripts may then use any key of the chain, and otherwise only
-   * keys in the slots of KEYS.
+   * True if the commands come from a Redis proxy. A script may then use any key of the chain. Otherwise it
+   * may use only keys in the same slots as its declared KEYS.
    */
   readonly isOfProxy: boolean
 }
 
-/** The keys of one run of a script. */
+/** Checks which keys one run of a Lua script may use, and records those that it reads. */
 export class ScriptKeys {
   readonly #declared: ReadonlySet<Key>
   readonly #reach: Reach | null
@@ -31,7 +35,8 @@ export class ScriptKeys {
   #slots: ReadonlySet<number> | null = null
 
   /**
-   * @param program - provides `reach`, and the set `read` of tracked keys if the client caches (see `Space`).
+   * @param program - the batch of commands that contains the script. Its `reach` says which undeclared keys
+   * are allowed. Its `read` collects the keys that were read, for client-side caching.
    */
   constructor(
     declared: readonly Key[],

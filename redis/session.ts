@@ -1,4 +1,6 @@
-/** The parts of their connection and of the listener that commands may read and change. */
+/**
+ * The interfaces through which a Redis command uses its client's connection (the session) and the listener.
+ */
 
 import type { Principal } from '../protocol/access.ts'
 import type { Key, Seq } from '../protocol/ids.ts'
@@ -35,19 +37,25 @@ export type Answer = (reply: ReplyWriter) => void
 export type Serve = Serving<void> | Serving<Promise<Answer>>
 type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, mayWait: boolean) => Result
 
-/** The description of a command that a connection needs. A command without `serve` goes to the pipeline. */
+/**
+ * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. Otherwise it
+ * is a command on keys, and is sent to a replica.
+ */
 export interface SessionCommand extends Command {
   readonly serve?: Serve
   /** Whether it may be part of a transaction. Default: it may. */
   readonly isQueued?: (listener: ListenerServices) => boolean
 }
 
-/** The requests were executed. Each of them may have ended with an error of its own. */
+/**
+ * The outcome of a batch of requests that was executed. Individual requests may still have failed, each with
+ * its own error reply.
+ */
 export interface Done extends ProgramEffects {
   readonly type: 'done'
   /** The number of replies. In a batch of independent reads, only the first ones may have been answered. */
   readonly count: number
-  /** The commit that the replies reflect. */
+  /** The commit point (a seq of the chain's log) whose state the replies show. */
   readonly at: Seq
   /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
   show(index: number, reply: ReplyWriter): void
@@ -137,7 +145,10 @@ export interface ListenerServices {
 export const isReplica = ({ listener, follows }: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
   !listener.proxies && (follows || !listener.topology.leadsAny)
 
-/** A proxy has all keys, so its clients must not switch to their cluster mode. */
+/**
+ * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all
+ * keys, so its clients must not switch to their cluster mode.
+ */
 export const modeOf = ({ proxies }: ListenerServices): string => (proxies ? 'standalone' : 'cluster')
 
 /** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */

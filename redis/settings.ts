@@ -9,7 +9,7 @@ export const REDIS_VERSION = '7.0.15'
 
 export const LIMITS = {
   connectionsMax: 10_000,
-  /** One address cannot take all connections. */
+  /** The limit for one IP address, so that a single machine cannot take all connections. */
   connectionsPerAddressMax: 5_000,
   /**
    * The maximum number of connections that have not logged in yet. A further one closes the oldest of them.
@@ -52,20 +52,23 @@ export const LIMITS = {
   /** The maximum number of writes that one user has in flight. It is a quarter of a chain's limit. */
   writesOfUserMax: 16_384,
   /**
-   * The maximum number of consecutive reads that are sent to the head after a connection's write. For more
-   * reads, it is cheaper to wait for the write.
+   * After a pipelined write, up to this many consecutive reads are also sent to the head, so that they need
+   * not wait for the write. For more reads, it is cheaper to wait.
    */
   readsBehindWriteMax: 64,
   /**
-   * The largest value that a read after a pending write may return. The value stays in memory until the
-   * earlier writes have committed.
+   * A read may be sent to the head behind uncommitted writes only if its value has at most this size. The
+   * limit is small, because the value stays in memory until those writes have committed.
    */
   bytesBehindWriteMax: 16 * 1024,
-  /** The maximum number of keys in one snapshot, which consecutive reads of a connection share. */
+  /** Consecutive reads of a connection are combined into one batch, which reads at most this many keys. */
   readKeysMax: 256,
-  /** The number of keys in the first snapshot, when the sizes of the values are not known yet. */
+  /**
+   * The number of keys in a connection's first batch of reads. It is small, because the sizes of the values
+   * are not known yet.
+   */
   readKeysFirst: 16,
-  /** If the replies from one snapshot exceed this size, the next snapshot gets fewer keys. */
+  /** If the replies to one batch of reads exceed this size, the connection's next batch gets fewer keys. */
   readBytesWanted: 256 * 1024,
   queuedBytesMax: 16 * 1024 * 1024,
   /** The maximum number of commands in one transaction. */

@@ -1,6 +1,7 @@
 /**
- * Sorted sets, stored as collections. Each member stores its score. A second part, whose id is the score
- * followed by the name, acts as an index, so that a range of scores starts with one lookup.
+ * Redis's sorted sets. Each member is stored as two items. The first holds the member's score. The second is
+ * an index entry whose key contains the score and then the name, so that a range of scores starts with one
+ * lookup.
  */
 import { type Collection, NO_VALUE } from './collection.ts'
 import { latin1, textOf } from './numbers.ts'
@@ -13,9 +14,12 @@ export interface Scored {
 const ORDER = 'o'
 const SCORE_BYTES = 8
 
-/** The highest bit. It is set in the positions of positive scores. */
+/**
+ * The highest of 64 bits. Scores are encoded as integers that sort like the scores, and positive scores have
+ * this bit set.
+ */
 const SIGN = 1n << 63n
-/** This position is greater than the position of any score. */
+/** A 64-bit integer that is greater than every encoded score. */
 const END = (1n << 64n) - 1n
 
 const view = new DataView(new ArrayBuffer(SCORE_BYTES))
@@ -35,8 +39,8 @@ function scoreIn(text: string): number {
 }
 
 /**
- * Reads the encoded score at the beginning of an id as a 64-bit integer: its position in the order of all
- * scores.
+ * Reads the encoded score in the first eight characters of `text` as a 64-bit integer. These integers sort
+ * like the scores.
  */
 function positionIn(text: string): bigint {
   for (let i = 0; i < SCORE_BYTES; i++) view.setUint8(i, text.charCodeAt(i))
@@ -100,7 +104,7 @@ export function hasScoreAbove(zset: Collection, score: number): boolean {
   return above !== undefined
 }
 
-/** Members that are searched for at a time. */
+/** The number of members that are fetched at a time when a sorted set is read in descending order. */
 const PAGE = 15
 
 /**
@@ -122,8 +126,8 @@ export function* downwards(
 }
 
 /**
- * Returns the greatest ids below `end`, in ascending order: at most one page, or all ids of one score if that
- * score has more.
+ * Returns the last page of a sorted set's index entries (score and name) before `end`, in ascending order. If
+ * more than a page of members have the same score, it returns all of them.
  */
 function idsBelow(zset: Collection, end: string, least: bigint): readonly string[] {
   let [low, high] = [least, positionIn(end) + 1n]

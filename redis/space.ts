@@ -20,7 +20,7 @@ export const KEEP: Expiry = { type: 'keep' }
 export const momentOf = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
   expiry.type === 'set' ? expiry.atWallMs : asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
 
-/** Parts that are read at a time. */
+/** The number of a collection's stored items (such as hash fields) that are read at a time. */
 const PARTS_PER_PAGE = 256
 /**
  * The maximum number of members of a copied collection. Each member is a separate item, and all must fit into
@@ -29,63 +29,79 @@ const PARTS_PER_PAGE = 256
 const COPIED_MAX = 10_000
 
 /**
- * The maximum cost of one program. The unit is about a microsecond of CPU time, during which all other
- * clients wait. A limit per command would not be enough, because a program can have thousands of commands.
+ * The limit on the work of one batch of commands (a program). One unit is about a microsecond of CPU time,
+ * during which all other clients wait. A limit per command would not be enough, because a batch can have
+ * thousands of commands.
  */
 const COST_MAX = 128_000
 const COST_OF_KEY = 2
 /**
- * The cost of accessing a part of a collection. It is higher because the part's longer key has to be built.
+ * The units of work for accessing one item of a collection, such as a hash field. It costs more than a plain
+ * key, because the item's longer key has to be built.
  */
 const COST_OF_PART = 3
-/** The cost of a change, which must also be logged, sent and applied. */
+/** The units of work for changing one item. They include logging, sending and applying the change. */
 const COST_OF_CHANGE = 3
-/** The cost of each item that a range scan visits. */
+/** The units of work for each item that a range scan visits. */
 const COST_OF_WALKED = 1.2
-/** The fixed cost of each page of a range scan. */
+/** The units of work for each page of a range scan, in addition to those for its items. */
 const COST_OF_PAGE = 8
-/** The number of bytes that a byte-by-byte calculation handles for one unit of cost. */
+/** A calculation that examines each byte of a value counts one unit of work for this many bytes. */
 const CALCULATED_PER_UNIT = 256
-/** The number of bytes of keys and values that are copied for one unit of cost. */
+/** Copying this many bytes of keys and values counts as one unit of work. */
 const BYTES_PER_UNIT = 1024
-/** The cost of publishing a message, which is sent to all servers and subscribers. */
+/** The units of work for publishing a pub/sub message, which is sent to all servers and subscribers. */
 const COST_OF_MESSAGE = 12
 const COST_OF_SCRIPT_MS = 1000
-/** A range scan also examines all items that the program has changed. This many of them cost one unit. */
+/**
+ * A range scan must also examine every item that the current batch of commands has changed. Examining this
+ * many of them counts as one unit of work.
+ */
 const CHANGED_PER_UNIT = 32
 /**
- * The counted cost is only an estimate, so a program that runs at only one replica is also timed. But one
- * garbage collection pause must not abort an ordinary request. So a program up to this cost gets a longer
- * time limit. That limit still aborts it if the store is slow because it waits for its disk.
+ * A batch of commands with at most this many units of work gets the longer time limit `SMALL_MS_MAX`.
+ *
+ * The counted work is only an estimate, so a batch that runs at only one replica also has a time limit. For a
+ * small batch that limit must be long, so that one garbage collection pause does not abort an ordinary
+ * request. It still aborts the batch if the store is slow because it waits for its disk.
  */
 const SMALL_COST_MAX = COST_MAX / 8
 const SMALL_MS_MAX = 300
-/** A read that can pause does so after this much CPU time. */
+/** A long read of a collection pauses after this much CPU time, and is resumed later (long-reads.ts). */
 const PAUSE_MS = 70
-/** The clock is read at each page of a range scan, and after this many units of other work. */
+/** The time limit is checked at each page of a range scan, and after this many units of other work. */
 const COST_BETWEEN_LOOKS = 2000
 
 type Item = Versioned & { readonly key: Key }
 
-/** The keys as a program sees them: the state that it runs on, with the changes that it has made so far. */
+/**
+ * The keys as one batch of Redis commands (a program) sees them: the replica's state, plus the changes that
+ * the batch has made so far.
+ */
 export class Space {
   #state: ProgramState
   readonly #seed: number
   readonly #host: ProgramHost | null
   /**
-   * The Redis user who sent the program. Null if it did not come through a Redis listener; it then cannot
-   * publish.
+   * The Redis user who sent the commands. Null if they did not come through a Redis listener; they then
+   * cannot publish pub/sub messages.
    */
   readonly user: Principal | null
-  /** The pub/sub messages to send once the program has committed. */
+  /**
+   * The pub/sub messages that the commands have published. They are sent only after the commands' changes
+   * have committed.
+   */
   readonly messages: Uint8Array[] = []
   /**
    * The keys that commands have read, for a client with client-side caching. Null if reads are not tracked.
    */
   read: Set<Key> | null = null
-  /** Lets scripts use keys beyond their KEYS. Null if they may not. */
+  /**
+   * The rules for the keys that a Lua script may use besides those that it declares in KEYS. Null if it may
+   * use no others.
+   */
   reach: Reach | null = null
-  /** Whether the program is a read that pauses when its time is up (long-reads.ts). */
+  /** True if this is a long read that pauses when its time is up, instead of failing (long-reads.ts). */
   mayPause = false
   /** True once a read that can pause has used up its time. */
   mustPause = false
@@ -103,7 +119,7 @@ export class Space {
   #looksAtCost = COST_BETWEEN_LOOKS
   #clock: PieceClock | null = null
 
-  /** `seed` varies the results of `random`. Only a read-only program may have a seed. */
+  /** `seed` varies the results of `random`. Only a batch of read-only commands may have a seed. */
   constructor(state: ProgramState, seed = 0, user: Principal | null = null, host: ProgramHost | null = null) {
     this.#host = host
     this.#state = state
@@ -120,21 +136,25 @@ export class Space {
     return this.#host
   }
 
-  /** The time that the program's scripts have left. What they use is part of its cost, too. */
+  /**
+   * The remaining time for the Lua scripts in this batch of commands. The time that they use also counts
+   * toward the batch's work limit.
+   */
   get scriptTime(): TimeBudget {
     if (this.#scriptTime !== null) return this.#scriptTime
     const costBefore = this.#cost
     let usedMs = 0
-    // Script time includes the scripts' commands, whose cost has already been counted.
+    // The measured time of a script includes the Redis commands that it calls, and their work is already
+    // counted. So add only the amount by which the time exceeds the counted work.
     this.#scriptTime = new TimeBudget(this.host.ports.scriptTimer, (ms) => {
       usedMs += ms
       this.#count(Math.max(0, costBefore + usedMs * COST_OF_SCRIPT_MS - this.#cost))
-      this.#usedMs() // starts the clock, but a script that only calculates is stopped with its own error
+      this.#usedMs() // only starts the clock; `TimeBudget` stops a script that just calculates
     })
     return this.#scriptTime
   }
 
-  /** The version of everything that the program writes. */
+  /** The version that every key written by this batch of commands will get. */
   get seq(): Seq {
     return this.#state.seq
   }
@@ -145,8 +165,8 @@ export class Space {
   }
 
   /**
-   * Returns a random number from 0 to 1. Without a seed, it depends only on the state, so that all members of
-   * a quorum get the same number.
+   * Returns a random number from 0 to 1. Without a seed, it depends only on the replica's state. That matters
+   * under quorum replication, where every replica runs the command and must get the same number.
    */
   random(): number {
     const draw = Math.imul(++this.#draws, 0x9e3779b1)
@@ -158,7 +178,10 @@ export class Space {
     return this.#cost
   }
 
-  /** Resumes a paused read on the state of a later program, with a fresh time budget. */
+  /**
+   * Resumes a paused long read with a fresh time limit. From now on it reads the replica's state from
+   * `later`, which belongs to the repeated request.
+   */
   resumeOn(later: Space): void {
     this.#state = later.#state
     this.#clock = null
@@ -166,8 +189,8 @@ export class Space {
   }
 
   /**
-   * Returns the CPU time so far. It returns 0 if other replicas also run the program, because then only the
-   * deterministic cost may abort it.
+   * Returns the CPU time that the commands have used so far. It returns 0 if other replicas run the same
+   * commands, because all of them must get the same result, and their times would differ.
    */
   #usedMs(): number {
     if (this.#state.isRepeated || this.#host === null) return 0
@@ -175,7 +198,10 @@ export class Space {
     return this.#clock.usedMs()
   }
 
-  /** @throws {ProgramStopped} the program has taken too long. */
+  /**
+   * Checks the time limit, and asks a long read to pause if its time is up.
+   * @throws {ProgramStopped} the batch of commands has taken too long.
+   */
   #lookAtTime(): void {
     this.#looksAtCost = this.#cost + COST_BETWEEN_LOOKS
     const usedMs = this.#usedMs()
@@ -184,16 +210,19 @@ export class Space {
   }
 
   /**
-   * The CPU time that the program may use. Encoding and appending its changes must fit into the same time
-   * slice. That is assumed to take as long again as the changes' share of the cost, so a large write gets two
-   * thirds of the time.
+   * The CPU time that this batch of commands may use. Part of the time slice is reserved for encoding its
+   * changes and appending them to the log. We assume that this takes as long as making the changes did. So a
+   * large write may use about two thirds of the time slice.
    */
   get #msMax(): number {
     if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
     return USED_MS_MAX / (1 + (this.#changed.size * COST_OF_CHANGE) / this.#cost)
   }
 
-  /** Counts work, in the unit of `COST_MAX`. @throws {ProgramStopped} the whole program has done too much. */
+  /**
+   * Counts `cost` units of work, each about a microsecond.
+   * @throws {ProgramStopped} the batch of commands has exceeded its work limit, `COST_MAX`.
+   */
   spend(cost: number): void {
     this.#count(cost)
     if (this.#cost > this.#looksAtCost) this.#lookAtTime()
@@ -205,23 +234,29 @@ export class Space {
   }
 
   /**
-   * Counts the cost of copying `bytes` bytes. @throws {ProgramStopped} the whole program has done too much.
+   * Counts the work of copying `bytes` bytes.
+   * @throws {ProgramStopped} the batch of commands has exceeded its work limit.
    */
   spendBytes(bytes: number): void {
     this.spend(Math.floor(bytes / BYTES_PER_UNIT))
   }
 
-  /** Counts the cost of a calculation that examines each of `bytes` bytes. */
+  /**
+   * Counts the work of a calculation that examines each of `bytes` bytes, toward the request's work limit.
+   */
   spendOnEachByte(bytes: number): void {
     this.spend(bytes / CALCULATED_PER_UNIT)
   }
 
-  /** Counts the cost of one item of the given size. */
+  /** Counts the work of handling one item of the given size, toward the request's work limit. */
   spendOnItem(bytes: number, cost = 1): void {
     this.spend(cost + Math.floor(bytes / BYTES_PER_UNIT))
   }
 
-  /** @throws {ProgramStopped} the program publishes too much. */
+  /**
+   * Queues a pub/sub message, which is sent after the commit.
+   * @throws {ProgramStopped} the batch of commands publishes too much.
+   */
   publish(message: Uint8Array): void {
     this.spend(COST_OF_MESSAGE)
     this.#messageBytes += message.length
@@ -256,7 +291,10 @@ export class Space {
     return plain(this.item(key))
   }
 
-  /** Reads the raw item at a key, which may also be the root or a part of a collection. */
+  /**
+   * Reads the stored item at a key without checking its type. It may be a string, the header (root) of a
+   * collection, or a part of a collection, such as a hash field.
+   */
   item(key: Key): Versioned | null {
     const changed = this.#changed.get(key)
     const item = changed === undefined ? this.#stored(key) : changed
@@ -264,7 +302,9 @@ export class Space {
     return item
   }
 
-  /** Returns the stored version of a key, if it has one. This counts as no work. */
+  /**
+   * Returns the stored version of a key, if it has one. This does not count toward the request's work limit.
+   */
   versionOf(key: Key): Seq | undefined {
     return this.#stored(key)?.version
   }
@@ -273,7 +313,10 @@ export class Space {
     return inStore(() => this.#state.newest(key))
   }
 
-  /** Sets a plain value. @throws {ReplyError} the value would look like the root of a collection. */
+  /**
+   * Sets a string value.
+   * @throws {ReplyError} the value begins with the bytes that mark a collection's header (its root).
+   */
   put(key: Key, value: Uint8Array, expiry: Expiry): void {
     refuseRoot(value)
     const before = this.item(key)
@@ -299,8 +342,8 @@ export class Space {
     if ((root.counts[0] ?? 0) > COPIED_MAX)
       throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
     const born = this.#state.seq
-    // The old collection at `to` may have been created by this same entry, so its parts have the same prefix
-    // as the copy's. Delete them first.
+    // The keys of a collection's members contain the seq of the log entry that created it. If this same entry
+    // created the old collection at `to`, its members would become members of the copy. So delete them first.
     this.delete(to)
     this.#replace(to, null, { value: rootToBytes({ ...root, born }), expiresAtWallMs })
     const [parts, copies] = [partsOf(from, root.born), partsOf(to, born)]
@@ -329,8 +372,8 @@ export class Space {
   }
 
   /**
-   * Discards the pending changes to the parts of a deleted collection. The head deletes its stored parts
-   * later.
+   * Discards the buffered changes to the members (parts) of a deleted collection. They are not needed,
+   * because the head deletes the stored members later.
    */
   forgetParts(prefix: Key): void {
     this.spend(this.#changed.size / CHANGED_PER_UNIT)
@@ -370,7 +413,8 @@ export class Space {
       const items = stored.filter(({ key }) => !this.#changed.has(key))
       for (const key of changed) {
         const now = this.#changed.get(key) ?? null
-        // A changed item after the last stored item of this page belongs to a later page.
+        // Merge in the items that this batch of commands has changed. Leave out those after `last`, the end
+        // of this page, because they belong to a later page.
         if (now !== null && (last === null || key <= last)) items.push({ key, ...now })
       }
       if (items.length > 0 || last === null)
@@ -397,12 +441,18 @@ export class Space {
   }
 }
 
-/** Refuses a string value that looks like the root of a collection, so that clients cannot forge one. */
+/**
+ * Refuses a string value that begins with the bytes that mark a collection's header (its root). Otherwise a
+ * client could forge a collection.
+ */
 function refuseRoot(value: Uint8Array): void {
   if (isRoot(value)) throw new ReplyError('ERR the value begins with eight bytes that are reserved')
 }
 
-/** Returns a plain value unchanged. @throws {ReplyError} the value is the root of a collection. */
+/**
+ * Returns `found` unchanged if it is a string value or null.
+ * @throws {ReplyError} the key holds a collection, such as a hash.
+ */
 export function plain(found: Versioned | null): Versioned | null {
   if (found !== null && isRoot(found.value)) throw new ReplyError(WRONG_TYPE)
   return found

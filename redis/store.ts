@@ -18,7 +18,10 @@ import type { Scheduler } from '../server/scheduler.ts'
 export type ReadDone = (result: ReadResult | Failure) => void
 export type WriteDone = (result: WriteResult | Failure) => void
 
-/** Carries the writes of one connection. They are applied in the order of the calls to `write`. */
+/**
+ * A lane: the queue of ordered writes of one Redis connection. The writes are applied in the order of the
+ * calls to `write`.
+ */
 export interface WriteLane {
   /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
   mayFollow(chain: ChainId): boolean
@@ -26,7 +29,10 @@ export interface WriteLane {
   write(chain: ChainId, command: WriteCommand, done: WriteDone): void
 }
 
-/** Each `done` is called once, perhaps before the call returns. It must not call the store. */
+/**
+ * The operations with which the Redis listener reads and writes the chains. Each `done` callback is called
+ * once, perhaps before the method returns. It must not call the store.
+ */
 export interface RedisStore {
   readonly id: ServerId
   readonly view: ClusterView
@@ -43,9 +49,9 @@ export interface RedisStore {
   write(chain: ChainId, command: WriteCommand, done: WriteDone): void
   openLane(): WriteLane
   /**
-   * Returns the size of a key's newest value, committed or not, or -1 if the key is absent. Returns null if a
-   * write would not be appended at once after all earlier writes, for example because the head is on another
-   * server.
+   * Returns the size of a key's newest value at the head, committed or not, or -1 if the key is absent.
+   * Returns null if this server could not append a write to the chain's log right now, for example because
+   * the head is on another server.
    */
   sizeAtHead(chain: ChainId, key: Key): number | null
   /** Reads committed changes from this server's replica. It waits a while if there are none. */

@@ -29,9 +29,12 @@ export interface Seat {
 
 /** A node as CLUSTER NODES lists it. */
 export interface ClusterNode extends Seat {
-  /** Whether this is the second port of a server, for the chains that it follows. */
+  /**
+   * True if this node is a server's second Redis port. There the server appears as a replica, for the chains
+   * of which it is not the head.
+   */
   readonly follows: boolean
-  /** Slots of the chains that the server leads. */
+  /** The hash slots of the chains whose head is this node's server. */
   readonly slots: readonly SlotRange[]
   /** The master of a replica; null for a master. */
   readonly master: ServerId | null
@@ -124,8 +127,9 @@ export class Topology {
   }
 
   /**
-   * Returns the chain that a slot is moving to, if this server is its head. A client may know the new map
-   * before this server does. If its request arrives too early, the replica redirects it.
+   * If a slot is moving to a chain whose head is this server, returns that chain. A client may learn of the
+   * finished move before this server does, so its request is accepted. If the move has not finished after
+   * all, the replica redirects the client.
    */
   #incoming(slot: number): Route | null {
     const move = this.#slots[slot]?.config.moving
@@ -155,9 +159,11 @@ export class Topology {
   }
 
   /**
-   * Lists the serving members whose Redis port is known, head first. Some clients cache forever whether an
-   * address is a master or a replica. So a server that is the head of one chain has a second port for the
-   * chains that it follows.
+   * Lists the Redis addresses of a chain's serving members, head first. Members whose Redis port is unknown
+   * are left out.
+   *
+   * Some clients cache forever whether an address is a master or a replica. So a server that is the head of
+   * one chain uses a second port for its other chains.
    */
   seatsOf(config: ChainConfig): Seat[] {
     this.#current()
@@ -181,8 +187,9 @@ export class Topology {
     return servers.flatMap((server, i) => {
       const led = routes.filter(({ config }) => config.members[0]?.server === server)
       const followed = routes.filter(({ config }) => config.members.slice(1).some((m) => m.server === server))
-      // Redis shows one master for each replica, but a server may follow several. Spread them over the
-      // masters.
+      // In Redis Cluster a replica has exactly one master, but a server may be behind the heads of several
+      // chains. Pick one of these heads, and vary the choice by server, so that the replicas are spread over
+      // the masters.
       const master = followed[i % Math.max(1, followed.length)]?.config.members[0]?.server ?? null
       const slots = led.flatMap(({ config }) => config.slots)
       const own = this.#seatOf(server, false)

@@ -27,7 +27,10 @@ const READER_BYTES = 250
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 const PREFIX_BYTES = 100
 const WRITTEN_MAX = 10_000
-/** Clients flush their caches whenever the change feed of some chain has not been confirmed for this long. */
+/**
+ * Clients are told to flush their caches if the change feed of some chain has not been confirmed as complete
+ * for this long. They might otherwise miss invalidations.
+ */
 const SILENCE_MS = 3_000
 
 /**
@@ -37,7 +40,10 @@ const SILENCE_MS = 3_000
 interface Reader {
   /** Null once the connection has closed. */
   client: ClientState | null
-  /** The user whose quota the prefixes count against. */
+  /**
+   * The user whose quota is charged for the key prefixes that this connection tracks (CLIENT TRACKING with
+   * PREFIX).
+   */
   readonly owner: string
   prefixBytes: number
 }
@@ -55,7 +61,10 @@ interface TrackingOptions {
 }
 
 export class Tracking implements ChangeListener {
-  /** The readers of each key, and the oldest commit that each of them has seen. */
+  /**
+   * For each key, the connections that may have cached it, each with the commit point of its oldest read of
+   * the key.
+   */
   readonly #readers = new Map<Key, Map<Reader, number>>()
   #readBytes = 0
   readonly #readBytesMax: number
@@ -63,7 +72,10 @@ export class Tracking implements ChangeListener {
   readonly #prefixShares = new UserShares(PREFIX_BYTES_MAX)
   /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
   readonly #broadcasts = new Set<ClientState>()
-  /** The newest write of each key by a connection with NOLOOP. */
+  /**
+   * The newest write of each key by a connection with the option NOLOOP, which wants no invalidations for its
+   * own writes.
+   */
   readonly #written = new Map<Key, { readonly reader: Reader; readonly seq: number }>()
   #flushedAtMs = Number.NEGATIVE_INFINITY
   readonly #listener: TrackingOptions['listener']
@@ -117,11 +129,14 @@ export class Tracking implements ChangeListener {
   }
 
   /**
-   * Records the keys that were just returned to a connection.
+   * Records the keys that were just returned to a connection, so that it gets an invalidation when they
+   * change.
    *
-   * @param at - the commit that the values reflect. A key is invalidated at once if a later change of it was
-   * already delivered, or if its changes are not followed. This also applies in broadcast mode, because the
-   * invalidation may have overtaken the reply.
+   * A key is invalidated at once if the change feed has already delivered a later change of it, or does not
+   * cover it. This also applies to a client in broadcast mode (BCAST), because its invalidation may have
+   * overtaken the reply.
+   *
+   * @param at - the commit point at which the values were read.
    */
   note(client: ClientState, shown: readonly Key[], at: number): void {
     const isBroadcast = this.#broadcasts.has(client)
@@ -227,16 +242,17 @@ export class Tracking implements ChangeListener {
   }
 
   /**
-   * Flushes the caches of broadcast clients, which may have read the newly followed slots through another
-   * connection.
+   * Called when the change feed begins to cover more slots. Tells the clients in broadcast mode (BCAST) to
+   * flush their caches. They may have read keys of these slots through another connection, and missed the
+   * changes since then.
    */
   onBegun(): void {
     for (const client of this.#broadcasts) this.#tell(client, null)
   }
 
   /**
-   * Flushes a broadcast client's cache. It may have cached keys that its user can no longer read, and would
-   * get no more invalidations for them.
+   * Tells a client in broadcast mode (BCAST) to flush its cache after its user's permissions have changed. It
+   * may have cached keys that the user can no longer read, and would get no more invalidations for them.
    */
   onRightsChanged(client: ClientState): void {
     if (this.#broadcasts.has(client)) this.#tell(client, null)

@@ -11,12 +11,15 @@ import type { LocalCalls } from '../server/clients/local-calls.ts'
 import type { WriteDone, WriteLane } from './store.ts'
 
 /**
- * Sends writes to the heads on this server. A write may be pipelined after one that is already in the same
- * chain's log.
+ * Sends the writes of one connection, in order, to chains whose head is on this server. A write need not wait
+ * for the previous one if that is already in the same chain's log.
  */
 export class LocalLane implements WriteLane {
   readonly #calls: Pick<LocalCalls, 'write'>
-  /** The chain whose log contains the last write, or null if that write was parked or refused. */
+  /**
+   * The chain whose log contains this connection's last write. Null if the head did not append that write at
+   * once, because it delayed or refused it.
+   */
   #loggedIn: ChainId | null = null
 
   constructor(calls: Pick<LocalCalls, 'write'>) {
@@ -32,22 +35,27 @@ export class LocalLane implements WriteLane {
   }
 }
 
-/** The two paths that a write can take at a proxy. */
+/**
+ * The two ways in which a proxy can send a write: to a head on this server, or forwarded to another server.
+ */
 export interface ProxyPaths {
   readonly local: WriteLane
   configOf(chain: ChainId): ChainConfig | null
   isHead(config: ChainConfig | null): boolean
-  /** Gives a write to the proxy's native client, which keeps the order of this lane through all retries. */
+  /**
+   * Forwards a write through Catenary's own client library, which keeps this connection's writes in order
+   * through all retries.
+   */
   forward(chain: ChainId, command: WriteCommand, done: WriteDone): void
   /**
-   * True if the native client has capacity for pipelined writes. Otherwise each connection sends one write at
-   * a time.
+   * True if the client that forwards writes has capacity for pipelined writes. Otherwise each connection
+   * sends one write at a time.
    */
   hasRoom(): boolean
 }
 
 interface RefusedWrite {
-  /** The position of this write among the writes of the lane. */
+  /** The position of this write among the writes of its connection. */
   readonly index: number
   readonly chain: ChainId
   readonly command: WriteCommand
@@ -55,14 +63,15 @@ interface RefusedWrite {
 }
 
 /**
- * Sends writes to the heads on any server, either locally or through the native client. Each path keeps only
- * its own order, so a lane never has writes on both paths at once.
+ * Sends the writes of one connection at a proxy, in order. A write goes either directly to a head on this
+ * server, or is forwarded to another server. Each of these two paths keeps only its own order, so a
+ * connection never has writes in flight on both.
  */
 export class ProxyLane implements WriteLane {
   readonly #paths: ProxyPaths
   /**
-   * The configuration from which the path was chosen. When it changes, the lane drains and then chooses
-   * again.
+   * The chain configuration that decided whether writes go to a local head or are forwarded. When it changes,
+   * we wait for the writes in flight, and then decide again.
    */
   #config: ChainConfig | null = null
   #writes = 0

@@ -2,8 +2,8 @@ import type { Principal } from '../protocol/access.ts'
 import { LIMITS } from './settings.ts'
 
 /**
- * Counts the writes in flight for each user, across all of the user's connections. Processes of the cluster
- * have no limit.
+ * Counts the writes in flight for each user, across all of the user's connections, so that they can be
+ * limited. The cluster's own processes are not counted and have no limit.
  */
 export class WritesOnWay {
   readonly #counts = new WeakMap<Principal, number>()

@@ -93,7 +93,10 @@ function fitted(number: bigint, { isSigned, bits }: Field, overflow: Overflow): 
   return isSigned ? BigInt.asIntN(bits, number) : BigInt.asUintN(bits, number)
 }
 
-/** Bits that are read and written for one unit of a program's cost. */
+/**
+ * Reading and writing this many bits counts as one unit of work. The work of a request is limited (see
+ * `COST_MAX` in space.ts).
+ */
 const BITS_PER_UNIT = 6
 
 /** Executes the operations in order. Each one sees the changes of the earlier ones. */

@@ -86,7 +86,8 @@ const bitPosition: Run = (space, args, reply) => {
     else if (bitAt(value, at) === wanted) return reply.integer(at)
     else at++
   }
-  // The value counts as if zeros followed it, unless the client gave an end.
+  // No matching bit was found. If the client searches for a 0 and gave no end, Redis pretends that zeros
+  // follow the value, and returns the first position after it.
   reply.integer(wanted === 0 && args.count < 5 && first <= last ? value.length * 8 : -1)
 }
 

@@ -21,7 +21,7 @@ export const CATEGORIES: readonly string[] = [
   'scripting',
 ]
 
-/** The category of each group of commands that has one. */
+/** Maps the `group` of a command to its ACL category in Redis. Some groups have no category. */
 const OF_GROUP: Readonly<Record<string, string>> = {
   generic: '@keyspace',
   set: '@set',
@@ -35,7 +35,7 @@ const OF_GROUP: Readonly<Record<string, string>> = {
   scripting: '@scripting',
 }
 
-/** The categories of a command, each with its `@`. */
+/** Returns the ACL categories of a command, such as `@read`. */
 export function categoriesOf({ flags, group }: Pick<Command, 'flags' | 'group'>): string[] {
   const categories: string[] = []
   if (flags.includes('write')) categories.push('@write')

@@ -45,7 +45,8 @@ function subscribe(name: string, kind: Kind): SessionCommand {
         confirm(session, name, channel, kind, reply)
       }
     } catch (error) {
-      // The error replaces all confirmations, so the client does not expect messages of these channels.
+      // Undo the subscriptions that this command has already added. The client gets only the error and no
+      // confirmation, so it expects no messages from these channels.
       for (const channel of added) listener.channels.unsubscribe(session, kind, channel)
       throw error
     }
@@ -56,8 +57,8 @@ function subscribe(name: string, kind: Kind): SessionCommand {
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     group: 'pubsub',
     summary: 'Subscribes to channels.',
-    // Start the change feed before confirming, because every change after the confirmation must produce an
-    // event.
+    // A subscription to keyspace events is confirmed only after the change feed has started. Otherwise a
+    // change just after the confirmation could produce no event.
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
       const hearsEvents = args.texts(1).some((channel) => isOfEvents(kind, channel))
@@ -65,7 +66,7 @@ function subscribe(name: string, kind: Kind): SessionCommand {
       if (begun === null) return subscribeAll(session, args, reply)
       return begun.then(() => (later) => {
         listener.answer(later, () => subscribeAll(session, args, later))
-        // The user may have lost a grant meanwhile.
+        // The user may have lost the permission for these channels while we waited.
         if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
       })
     },
@@ -98,7 +99,10 @@ const checkShard = (listener: ListenerServices, channel: string) =>
 const mayKnow = ({ principal }: RedisSession, kind: Kind, name: string): boolean =>
   principal !== null && mayHear(principal, kind, name)
 
-/** Names that have subscribers at this port, if the user may subscribe to them, too. */
+/**
+ * Lists the channels that match `pattern` and have subscribers at the client's port. Channels to which the
+ * user may not subscribe are left out.
+ */
 function heardBy(session: RedisSession, kind: Kind, pattern = '*'): string[] {
   const clock = new PieceClock(session.listener.ports)
   const names: string[] = []

@@ -161,7 +161,7 @@ const CLUSTER: Subcommands = {
   ...Object.fromEntries(OF_MANAGER.map((name) => [name, byManager])),
 }
 
-/** The subcommands that read keys, with their number of arguments. */
+/** The two CLUSTER subcommands that count or list the keys of a slot, each with its number of arguments. */
 const OF_KEYS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
 const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...OF_KEYS }))
 

@@ -31,7 +31,9 @@ function describe(command: Command, reply: ReplyWriter): void {
     describe({ name: `${name}|${each}`, arity: -2, flags, group, summary }, reply)
 }
 
-/** The names that a request asks for; all names if it gives none. */
+/**
+ * Returns the command names that a COMMAND request asks about, or the names of all commands if it gives none.
+ */
 function namesIn(args: Args, { commands }: ListenerServices): string[] {
   if (args.count - 2 > NAMES_MAX) throw new ReplyError(`ERR COMMAND takes at most ${NAMES_MAX} names`)
   return args.count > 2 ? args.texts(2).map((name) => name.toLowerCase()) : [...commands.keys()]

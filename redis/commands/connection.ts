@@ -35,11 +35,14 @@ async function login(session: RedisSession, user: string, password: string): Pro
   if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
   if (result === 'busy') throw new ReplyError(BUSY)
   session.principal = result
-  // Subscriptions of the previous user must not go on if the new one may not have them.
+  // The connection has logged in as another user. Cancel its subscriptions if the new user is not allowed to
+  // have them.
   if (!mayStaySubscribed(result, session)) session.listener.channels.forget(session)
 }
 
-/** Passwords are text in UTF-8. An argument has one character for each byte. */
+/**
+ * Decodes a password as UTF-8. The input is a request argument, in which each character stands for one byte.
+ */
 const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toString('utf8')
 
 async function auth(session: RedisSession, args: Args): Promise<Answer> {
@@ -318,8 +321,8 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     name: 'select',
     arity: 2,
     summary: 'Chooses a database.',
-    // A proxy refuses SELECT in a transaction, because keys get their database prefix when a command is
-    // queued.
+    // A proxy refuses SELECT inside MULTI. A command's keys get the prefix of their database when the command
+    // is queued, so a SELECT that runs only at EXEC would come too late.
     isQueued: ({ proxies }) => !proxies,
     serve: (session, args, reply) => {
       const database = integer(args, 1)

@@ -16,14 +16,20 @@ import { scoreOf, setScore } from '../sorted-set.ts'
 import { NEVER, type Space } from '../space.ts'
 import { expiryAt } from './set-options.ts'
 
-/** The maximum number of members that RESTORE accepts, because one program cannot write more. */
+/**
+ * The maximum number of collection members that RESTORE accepts. All of them are written in one log entry,
+ * which has a limited number of writes.
+ */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
 /**
  * The maximum size of a payload and its decompressed strings together. The largest allowed value always fits.
  */
 const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
 
-/** The cost of writing one member, besides that of reading it. */
+/**
+ * The units of work that DUMP counts for serialising one collection member. Reading the member is counted
+ * separately.
+ */
 const COST_OF_DUMPED = 2
 
 const dump: Run = (space, args, reply) => {

@@ -83,7 +83,10 @@ function stats({ listener }: RedisSession): Fields {
   }
 }
 
-/** Describes the first chain that this server leads. A proxy is a master without replicas. */
+/**
+ * Returns the replicas and the replication offset that this server reports as a Redis master. They are those
+ * of the first chain of which it is the head. A proxy reports no replicas.
+ */
 export function asMaster({ topology, store, proxies }: ListenerServices) {
   const led = topology.routes.find((route) => route.isHead)
   if (led === undefined || proxies) return { replicas: [], offset: 0 }
@@ -91,7 +94,11 @@ export function asMaster({ topology, store, proxies }: ListenerServices) {
   return { replicas: others.map(({ address }) => address), offset: store.committed(led.chain) }
 }
 
-/** Describes the first chain that this server follows. The offset is null if it follows none. */
+/**
+ * Returns the master's address and the replication offset that this server reports as a Redis replica. They
+ * are those of the first chain that it serves but is not the head of. Without such a chain, the offset is
+ * null.
+ */
 export function asReplica({ topology, store }: ListenerServices) {
   const followed = topology.routes.find((route) => route.isReader && !route.isHead)
   const head = followed?.config.members[0]?.server
@@ -139,8 +146,8 @@ function errorStats({ listener }: RedisSession): Fields {
 type KeyCounts = ReadonlyMap<string, number> | null
 
 /**
- * The longest wait for the Keyspace section if INFO did not ask for it by name. Clients send INFO when they
- * connect.
+ * How long INFO waits for the key counts of its Keyspace section, unless the client asked for that section by
+ * name. The wait is short, because many clients send INFO when they connect.
  */
 const COUNT_WAIT_MS = 200
 
@@ -179,12 +186,15 @@ export const linesOf = (fields: Fields): string =>
     .map(([name, value]) => `${name}:${value}\r\n`)
     .join('')
 
-/** Whether a section is wanted. No name, `all`, `default` and `everything` mean all sections. */
+/**
+ * Whether the INFO reply includes the section `title`. All sections are included if the client named none, or
+ * named `all`, `default` or `everything`.
+ */
 const isWanted = (title: string, wanted: readonly string[]): boolean =>
   wanted.length === 0 ||
   wanted.some((name) => ['all', 'default', 'everything', title.toLowerCase()].includes(name.toLowerCase()))
 
-/** Writes the wanted sections. */
+/** Returns the text of the INFO reply, with the sections that the client asked for. */
 export function informationOf(
   session: RedisSession,
   wanted: readonly string[],
@@ -205,7 +215,10 @@ export function informLater(session: RedisSession, wanted: readonly string[]): P
   return counted.then((counts) => (reply) => reply.verbatim(informationOf(session, wanted, counts)))
 }
 
-/** Counts the keys if that is quick. */
+/**
+ * Counts the keys of each database for INFO. Resolves to null if that needs a long scan, or takes longer than
+ * `COUNT_WAIT_MS`.
+ */
 function countSoon(session: RedisSession): Promise<KeyCounts> {
   return new Promise((resolve) => {
     const timer = session.listener.ports.timers.after(COUNT_WAIT_MS, () => resolve(null))

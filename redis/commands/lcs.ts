@@ -5,14 +5,17 @@ import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 
-/** Limits the product of the two lengths, so that other clients wait for about 10 ms at most. */
+/**
+ * The largest table that LCS computes: the product of the lengths of the two values. It keeps the time for
+ * which other clients wait below about 10 ms.
+ */
 const CELLS_MAX = 4 * 1024 * 1024
 /** The number of table cells that can be computed in the time of one key lookup. */
 const CELLS_PER_LOOKUP = 50
 const EMPTY = new Uint8Array(0)
 
 interface Match {
-  /** First and last position in each value. */
+  /** The first and last index of the match in the first value (`a`) and in the second value (`b`). */
   readonly a: [number, number]
   readonly b: [number, number]
 }

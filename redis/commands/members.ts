@@ -8,10 +8,16 @@ import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 
-/** Describes how a collection type returns the values of its members. */
+/**
+ * Describes how the commands of one collection type put a member's value into a reply. That value is a
+ * field's value in a hash, and a score in a sorted set.
+ */
 export interface Look {
   readonly type: CollectionType
-  /** The option that asks for the values of random members. The members of a set have only names. */
+  /**
+   * The option with which HRANDFIELD or ZRANDMEMBER also returns values, such as WITHVALUES. Absent for sets,
+   * whose members have no values.
+   */
   readonly option?: string
   readonly show?: (value: Uint8Array, reply: ReplyWriter) => void
   /** Converts the value of a member to the string that a scan returns. */
@@ -71,7 +77,8 @@ export const pick =
     if (count < -REPEATED_MAX || (withValues && count >= 2 ** 62))
       throw new ReplyError('ERR value is out of range')
     const picked = draw(Math.abs(count), count < 0)
-    // A repeated member was read only once, so count the cost of each repetition here.
+    // With a negative count, a member can be returned many times although it was read only once. Count the
+    // work for each copy, so that the work limit also bounds this reply.
     if (count < 0)
       for (const { name, value } of picked) space.spendOnItem(name.length + (withValues ? value.length : 0))
     const isNested = withValues && reply.protocol === 3
@@ -110,7 +117,8 @@ export const scan =
     const shown: (string | Uint8Array)[] = []
     let [next, seen, last, seenBytes] = [0, 0, 0, 0]
     for (const { name, value, position } of collection?.members(Number(cursor)) ?? []) {
-      // Members with the same position are returned together, because the cursor cannot distinguish them.
+      // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
+      // so it could not point between two members with the same hash.
       if ((seen >= count || seenBytes >= SCANNED_BYTES) && position !== last) {
         next = position
         break

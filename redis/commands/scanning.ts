@@ -1,4 +1,6 @@
-/** Commands on all keys that are visible at a connection's port (keyspace.ts). */
+/**
+ * Commands on the whole keyspace, such as KEYS and SCAN. keyspace.ts decides which keys a connection sees.
+ */
 import type { Scanned } from '../../client/scan.ts'
 import { sleep } from '../../client/sleep.ts'
 import { rootOf } from '../../protocol/collections.ts'
@@ -32,8 +34,8 @@ const DELETE_KEYS = 500
 const DELETE_RETRY_MS = 50
 const COUNT = 10
 /**
- * The page size when searching for a cursor's anchor key. The anchor is nearly always close to the last
- * position that this server remembers.
+ * The page size when searching for the key at which a SCAN continues. It is small, because that key is nearly
+ * always close to the last position that this server remembers.
  */
 const NEAR_KEYS = 64
 /** Longest reply of KEYS. */
@@ -95,8 +97,8 @@ function scanOptions(args: Args): ScanOptions {
 }
 
 /**
- * Searches for the key whose hash is the cursor's anchor. @returns the position before that key, or null if
- * the key was deleted.
+ * Searches for the key at which a SCAN continues. The cursor contains only a hash of that key, `anchor`.
+ * @returns the position before that key, or null if the key was deleted.
  */
 async function findAnchor(
   session: RedisSession,
@@ -124,7 +126,8 @@ async function positionOf(session: RedisSession, cursor: string, cursors: Cursor
   if (cursor === '0') return { slots: shown, after: null }
   const last = cursors.lastOf(cursor)
   if (last?.isExact === true) return last.position
-  // After a failover, the chain of the scan may be one among several at this port.
+  // A failover may have made this server the head of more chains since the scan began. So also accept a
+  // cursor that covers only one of its chains.
   const ofChains = session.listener.proxies
     ? []
     : shownRoutes(session).map(({ config }) => joinRanges(config.slots))

@@ -32,7 +32,10 @@ function keysGiven(args: Args): Key[] {
   return keysFrom(args, 3, count)
 }
 
-/** Leaves out empty KEYS, which the store cannot have. django-cacheops passes an empty prefix there. */
+/**
+ * Returns a script's KEYS without empty strings, because the store has no empty key. The library
+ * django-cacheops passes an empty prefix as one of the KEYS.
+ */
 const keysDeclared = (args: Args): Key[] => keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
 
 /** Converts EVALSHA to EVAL, because the head of the chain may not know the script. */
@@ -72,8 +75,9 @@ function run(space: Space, args: Args, reply: ReplyWriter, mayWrite: boolean, fi
 }
 
 /**
- * Returns whether a user may run a command, or null if there is no such command. If the program did not come
- * from a Redis listener, the user is unknown, and may run every command that scripts can use on their keys.
+ * Returns whether a user may run a command from a script, or null if there is no such command. `user` is null
+ * if the script was not sent through a Redis listener. Every command is then allowed, except those that
+ * publish messages.
  */
 function mayRun(user: Principal | null, command: Command | null, args: Args): boolean | null {
   if (command === null) return null
@@ -116,7 +120,8 @@ function evaluation(name: string, find: Find): Command {
       complete: (args: Args, scripts: Scripts) => asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
     run: (space, args, reply) => {
-      // A known hash was already replaced by its script, so this hash is unknown.
+      // If the server had known the hash, it would have replaced EVALSHA by EVAL with the script's text. So
+      // an EVALSHA that gets here names an unknown script.
       if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
       run(space, args, reply, !isReadOnly, find)
     },

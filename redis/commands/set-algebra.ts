@@ -28,7 +28,10 @@ const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 const scoreIn = ({ members, weight }: Source, value: Uint8Array): number =>
   orZero(weight * (members?.type === 'set' ? 1 : scoreOf(value)))
 
-/** Combines sources. A difference keeps the scores of the first one. */
+/**
+ * Computes the union, intersection or difference of the source sets, as a map from member to score. A
+ * difference keeps the scores of the first set.
+ */
 function combine(operation: Operation, sources: readonly Source[], aggregate = sum): Map<string, number> {
   const found = new Map<string, number>()
   if (operation === 'union') {
@@ -101,7 +104,7 @@ const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
     a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1,
   )
 
-/** The cost of sorting and returning one member of the result. */
+/** The units of work that are counted for sorting and returning one member of the result. */
 const COST_OF_SORTED = 2
 
 /** Combines sorted sets. The argument at index `at` gives their number. Plain sets are allowed among them. */

@@ -14,7 +14,10 @@ import { isTracked } from '../tracking.ts'
 const TOO_LONG = 'ERR this transaction has taken too long; this command was not carried out'
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
-/** Reads the version of each key at a replica, or 0 for an absent key. This reply is internal to `watch`. */
+/**
+ * Reads the version of each key for WATCH, or 0 for an absent key. Only the function `watch` sees this reply;
+ * it is not sent to the client.
+ */
 const readVersions: Run = (space, args, reply) =>
   reply.simple(
     keysFrom(args, 1)
@@ -57,7 +60,8 @@ function exec(session: RedisSession): void {
   multi.clear()
   if (isSpoilt) throw new ReplyError(EXEC_ABORT)
   refuseWhatHasChanged(session, calls)
-  // SCRIPT LOAD runs after the commands on keys, but an EVALSHA among them may need its script.
+  // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs SCRIPT LOAD only after the commands on
+  // keys, but an EVALSHA among those may already need the script.
   for (const { command, args } of calls)
     if (command.serve !== undefined) command.remember?.(args, session.listener.host.scripts)
   session.pipeline.addTransaction({
@@ -71,7 +75,10 @@ function exec(session: RedisSession): void {
 const mayBeginTracking = ({ command, args }: Request): boolean =>
   ['client|tracking', 'client|caching'].includes(fullName(command, args))
 
-/** Writes the reply of EXEC. Commands that concern the connection or the server are only executed now. */
+/**
+ * Writes the reply of EXEC. The queued commands on keys have already run. The other queued commands, which
+ * concern the connection or the server, are executed here.
+ */
 function showAll(
   session: RedisSession,
   calls: readonly Request<SessionCommand>[],

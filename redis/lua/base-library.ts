@@ -58,7 +58,10 @@ export function baseLibraries(lua: Machine, sealed: SealedTables): Readonly<Reco
   }
 }
 
-/** Implements `pairs`. Except for sealed library tables, it returns Lua's own `next`, which is faster. */
+/**
+ * Implements `pairs`. For an ordinary table it returns Lua's own `next`, which is fast. Only the read-only
+ * (sealed) library tables need our slower iterator.
+ */
 function pairs(lua: Machine, sealed: SealedTables): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'next')
@@ -76,7 +79,10 @@ function pairs(lua: Machine, sealed: SealedTables): LuaFunction {
   }
 }
 
-/** Implements `ipairs`. Its iterator function takes an integer, which a script can pass freely. */
+/**
+ * Implements `ipairs`. A script can call the returned iterator with any number as the index, so the iterator
+ * first converts that number to a C `int`, as in Redis.
+ */
 function indexedPairs(lua: Machine): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'ipairs')

@@ -94,7 +94,10 @@ export function jsonLibrary(lua: Machine): Library {
   }
 }
 
-/** Adds nil for arguments that are not there, because results are pushed while others are still read. */
+/**
+ * Fills the Lua stack with nil up to `count` arguments, and refuses more than `count`. Otherwise a result
+ * that was already pushed could be mistaken for a missing argument.
+ */
 function padArguments(lua: Machine, thread: number, count: number): void {
   if (lua.api.lua_gettop(thread) > count) lua.refuse(thread, count + 1, 'found too many arguments')
   lua.api.lua_settop(thread, count)

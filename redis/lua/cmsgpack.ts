@@ -242,5 +242,8 @@ class Unpacker {
   }
 }
 
-/** Sizes of integers and lengths, in the order of their types. */
+/**
+ * The sizes in bytes of MessagePack's 8-, 16- and 32-bit integers and lengths. Their type codes are
+ * consecutive, in this order.
+ */
 const WIDTHS: readonly (1 | 2 | 4)[] = [1, 2, 4]

@@ -21,7 +21,7 @@ import { ScriptStopped } from './time-budget.ts'
 const [ON_ERROR, REAL_GLOBALS, KEYS, ARGV, SEALED_GLOBALS] = [1, 2, 3, 4, 5]
 const KEPT = SEALED_GLOBALS
 
-/** `lua_Debug` of Lua 5.1, and the positions of some fields in it. */
+/** The size of Lua 5.1's C struct `lua_Debug`, and the byte offsets of three of its fields. */
 const [DEBUG_BYTES, WHAT, SOURCE, LINE] = [100, 12, 16, 20]
 const NOT_ENOUGH_MEMORY = 4
 
@@ -108,7 +108,10 @@ export class Environment {
     return error
   }
 
-  /** Sets one of the two globals that differ from script to script. */
+  /**
+   * Sets the Lua global `KEYS` or `ARGV` to a list of strings. `name` is the stack index of the global's
+   * name.
+   */
   #setList(name: number, texts: readonly string[]): void {
     const { api, main } = this.lua
     api.lua_pushvalue(main, name)

@@ -21,7 +21,10 @@ const truncated = (number: number): number => (Math.abs(number) < 2 ** 63 ? Math
 
 export const castToLong = (number: number): bigint => BigInt(truncated(number))
 
-/** Casts to `unsigned long`. The processor has no instruction for it, so the compiler casts to `long`. */
+/**
+ * Casts to C's `unsigned long` as Redis does on x86-64. That CPU has no instruction for this cast, so the C
+ * compiler uses the cast to `long`, and a negative number wraps around.
+ */
 export function castToUnsignedLong(number: number): bigint {
   if (number >= 2 ** 64) return 0n
   return number >= 2 ** 63 ? BigInt(number) : BigInt.asUintN(64, castToLong(number))

@@ -18,7 +18,7 @@ const KEPT_MEMORY_BYTES_MAX = 32 * MIB
 
 /** The total source size of the cached compiled scripts. The least recently used ones are evicted. */
 const SOURCE_BYTES_MAX = 2 * MIB
-/** Even a short script needs some memory. */
+/** The estimated memory overhead of one compiled script in the cache, however short its source is. */
 const BYTES_PER_SCRIPT = 1024
 
 /**
@@ -126,8 +126,8 @@ export class Interpreter {
 }
 
 /**
- * Translates an exception. Lua panics when it is out of memory, and V8 throws the other errors on a stack
- * overflow.
+ * Converts an exception that came out of Lua to an error for the client. `LuaPanic` means that Lua is out of
+ * memory. V8 throws a `RangeError` or a `RuntimeError` on a stack overflow.
  */
 function whyStopped(thrown: unknown): unknown {
   if (thrown instanceof LuaPanic) return new ScriptStopped('ERR not enough memory')

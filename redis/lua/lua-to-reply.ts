@@ -4,7 +4,7 @@ import { ReplyWriter } from '../reply-writer.ts'
 import { castToLong } from './integers.ts'
 import { type Machine, REGISTRY, TYPE } from './machine.ts'
 
-/** The table fields that select the type of the reply. */
+/** The field names with which a script selects the type of its reply, as in `return {ok = 'text'}`. */
 const FIELDS = [
   'err',
   'ok',
@@ -104,8 +104,9 @@ export class LuaToReply {
   }
 
   /**
-   * Writes a typed table such as `{ok = 'text'}`, and leaves its field on the stack. @returns false for any
-   * other table.
+   * Writes a table that stands for a special reply type, such as `{ok = 'text'}` for a status. The field's
+   * value stays on the Lua stack.
+   * @returns false if the table has no such field.
    */
   #isTyped(): boolean {
     const { api } = this.#lua

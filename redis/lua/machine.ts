@@ -47,7 +47,10 @@ export class Machine {
   readonly main: number
   /** The whole memory of the instance. The buffer is replaced when the memory grows. */
   buffer: Buffer
-  /** The number of scripts run so far. Per-script settings are reset when it changes. */
+  /**
+   * The number of scripts that this instance has run. Libraries use it to notice that a new script has begun,
+   * and then reset their settings.
+   */
   scripts = 0
   /** The remaining time of the current script, or null while this instance is being set up. */
   budget: TimeBudget | null = null

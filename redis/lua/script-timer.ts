@@ -1,4 +1,7 @@
-/** The port through which scripts are timed and interrupted. */
+/**
+ * The interface for measuring a Lua script's time and interrupting it. Production and the simulator each
+ * implement it.
+ */
 export interface ScriptTimer {
   /** Reads a monotonic clock. It is called very often. */
   nowMs(): number

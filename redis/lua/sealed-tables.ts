@@ -31,7 +31,7 @@ export class SealedTables {
     this.#missingGlobal = this.#refuseWrite + 1
   }
 
-  /** True if the first argument of the called function is a sealed table. */
+  /** True if the first argument of the called Lua function is one of the read-only (sealed) tables. */
   has(thread: number): boolean {
     return this.#sealed.has(this.#lua.api.lua_topointer(thread, 1))
   }
@@ -52,7 +52,10 @@ export class SealedTables {
     api.lua_remove(main, -2)
   }
 
-  /** Seals the globals and every library. Leaves the real table of globals on the stack. */
+  /**
+   * Makes the table of globals and every library table read-only. Leaves the real, writable table of globals
+   * on the Lua stack.
+   */
   sealGlobals(): void {
     const { api, main } = this.#lua
     const names: string[] = []

@@ -7,7 +7,10 @@ const INTEGER_BYTES_MAX = 32
 const ALIGNMENT_DEFAULT = 8
 const INT_MAX = 2 ** 31 - 1
 
-/** Sizes on a 64-bit computer, where Redis runs. Other letters have a size of their own, or none. */
+/**
+ * The size in bytes for each format letter, as on the 64-bit computers where Redis runs. For the other
+ * letters, the format gives the size, or they take no space.
+ */
 const SIZES: Readonly<Record<string, number>> = {
   b: 1,
   B: 1,
@@ -149,7 +152,8 @@ function unpack(lua: Machine, thread: number): number {
   const length = lua.stringLength
   const given = longArgument(lua, thread, 3, 1)
   if (given === 0) return lua.refuse(thread, 3, 'offset must be 1 or greater')
-  // The position is unsigned in C.
+  // Redis's C code stores the position as an unsigned 64-bit integer, so a negative position becomes a huge
+  // one.
   const first = given < 0 ? given + 2 ** 64 : given
   const check = (from: number, size: number) => {
     if (!(size >= 0 && from + size <= length)) lua.refuse(thread, 2, 'data string too short')

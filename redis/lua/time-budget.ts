@@ -26,7 +26,10 @@ export class TimeBudget {
   /** When the next reading is due; null until the first check. */
   #readsAtMs: number | null = null
 
-  /** @param onUsed - is called with the time as it is used. An exception from it ends the script. */
+  /**
+   * @param onUsed - is called repeatedly with the milliseconds used since its last call. An exception from it
+   * ends the script.
+   */
   constructor(timer: ScriptTimer, onUsed: (ms: number) => void = () => {}) {
     this.#timer = timer
     this.#onUsed = onUsed

@@ -121,9 +121,15 @@ export class LuaPanic extends Error {}
 /** The compiled WebAssembly module. It is compiled for the first script. */
 let lua: Module | undefined
 
-/** Lua never needs this import for itself, so the counter calls it (see metering.ts). */
+/**
+ * The imported function through which a running script lets us check its time limit. metering.ts inserts the
+ * calls. We reuse this existing import, because Lua itself never calls it.
+ */
 const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
-/** The host is called after this many loop iterations and function calls, which take a few microseconds. */
+/**
+ * A running script's time limit is checked after this many loop iterations and function calls, which take a
+ * few microseconds.
+ */
 const COUNT = 5000
 
 function compile(): Module {

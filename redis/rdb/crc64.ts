@@ -2,7 +2,10 @@
 
 const POLYNOMIAL = 0x95ac9329ac4bc9b5n
 
-/** The higher and the lower half of the checksum of each byte. */
+/**
+ * The lookup table of the CRC, with one 64-bit entry for each byte value. It is split into the high and the
+ * low 32 bits.
+ */
 const HIGH = new Int32Array(256)
 const LOW = new Int32Array(256)
 for (let byte = 0; byte < 256; byte++) {

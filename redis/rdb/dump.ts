@@ -6,7 +6,9 @@ import { Crc64 } from './crc64.ts'
 import { dialectOf } from './dialect.ts'
 import { type RdbValue, readValue } from './value-reader.ts'
 
-/** The version of Redis 7.0. Later ones read it, too. */
+/**
+ * The RDB format version that DUMP writes. It is that of Redis 7.0, and later versions of Redis read it too.
+ */
 const VERSION = 10
 const VERSION_BYTES = 2
 const CHECKSUM_BYTES = 8
@@ -30,7 +32,7 @@ export function readDump(payload: Buffer, charge: (bytes: number) => void): RdbV
   return readValue(reader, reader.byte(), dialect)
 }
 
-/** Adds version and checksum. */
+/** Completes a DUMP payload: appends the format version and the checksum. */
 function closed(parts: readonly Uint8Array[]): Buffer {
   const payload = Buffer.concat([...parts, Uint8Array.of(VERSION, 0)])
   return Buffer.concat([payload, new Crc64().add(payload).bytes])

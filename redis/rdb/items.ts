@@ -17,9 +17,9 @@ export const isRdb = (first: Buffer): boolean =>
 
 /** The opcodes of the records in a file that are not keys. */
 const MARK = {
-  /** This mark of Redis 8.6 begins a key to which modules have attached data. */
+  /** In Redis 8.6, this opcode begins a key to which modules have attached data. */
   metadata: 243,
-  /** Valkey 9 uses the same byte for slots that are moving to its server. */
+  /** In Valkey 9, the same opcode begins a record about slots that the server is importing. */
   slotImport: 243,
   slot: 244,
   functions: 245,
@@ -37,7 +37,10 @@ const MARK = {
 /** Files have a checksum from this version on. */
 const CHECKSUM_VERSION = 5
 const CHECKSUM_BYTES = 8
-/** Length of the mark that ends a transfer. `redis-cli --rdb` removes it from a file, but not from a pipe. */
+/**
+ * The length of the marker that Redis sends after an RDB file that it transfers over the network. `redis-cli
+ * --rdb` removes it when it writes to a file, but not when it writes to a pipe.
+ */
 const TRANSFER_MARK_BYTES = 40
 
 /** The bytes of a file. */
@@ -136,8 +139,8 @@ function readChecksum(reader: RdbReader, computed: Buffer): void {
 }
 
 /**
- * Checks the end of the file. An append-only file may begin like an RDB file, and the writes after that part
- * must not be lost silently.
+ * Checks that no data follows the end of the RDB content. Redis's append-only file can begin with RDB content
+ * and continue with later writes. It is refused, because those writes would be lost silently.
  */
 function readEnd(source: ByteSource): void {
   const { left } = source

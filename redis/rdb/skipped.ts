@@ -20,7 +20,8 @@ export function skipStream(reader: RdbReader, version: 1 | 2 | 3 | 4 | 5): void 
     reader.string()
     reader.string()
   })
-  // The length and the last id. Then the first id, the greatest deleted one, and a count.
+  // Skip the stream's length and its last id (an id is two numbers). Versions after 1 also have the first id,
+  // the greatest deleted id, and a count.
   lengths(reader, version === 1 ? 3 : 8)
   each(reader, () => {
     reader.string() // a group of consumers
@@ -52,7 +53,7 @@ function skipProducers(reader: RdbReader): void {
   lengths(reader, 2) // counts of all ids, and of the repeated ones
 }
 
-/** How the elements of an array are marked. */
+/** The codes for the types of an array's elements in an RDB file. */
 const ELEMENT = { string: 0, integer: 1, double: 2, shortString: 3 } as const
 
 /** Skips an array of Redis 8.8. */
@@ -77,7 +78,7 @@ export function skipMetadata(reader: RdbReader): number {
   return reader.byte()
 }
 
-/** How values of modules are marked. */
+/** The codes for the types of the values that a Redis module has saved in an RDB file. */
 const [END, INTEGER, UNSIGNED, FLOAT, DOUBLE, STRING] = [0, 1, 2, 3, 4, 5]
 
 export function skipModule(reader: RdbReader): void {

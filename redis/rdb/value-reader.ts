@@ -79,12 +79,15 @@ function* ziplists(reader: RdbReader): Generator<Buffer, void> {
   yield* joined(strings()(reader), ziplistEntries)
 }
 
-/** Old versions of Redis left a few empty parts in lists. */
+/**
+ * Redis stores a list as a sequence of nodes, and old versions left a few of them empty. A list with more
+ * empty nodes than this is refused.
+ */
 const EMPTY_PARTS_MAX = 1000
 
 /**
- * Yields the entries of all parts. The number of empty parts is limited, because reading them would block
- * other clients.
+ * Yields the entries of all nodes (`parts`) of a serialised list. The number of empty nodes is limited,
+ * because reading very many of them would block other clients.
  */
 function* joined<Part>(
   parts: Iterable<Part>,
@@ -156,7 +159,7 @@ function* fieldsWithOffsets(reader: RdbReader): Generator<RdbMember, void> {
  * expiry.
  */
 function* fieldsInListpack(reader: RdbReader): Generator<RdbMember, void> {
-  reader.moment() // the earliest time
+  reader.moment() // skips the earliest expiry time
   let field: Buffer[] = []
   for (const entry of listpackEntries(reader.string())) {
     const [name, value] = field
@@ -189,7 +192,7 @@ export const FIELDS_EXPIRE = 'fields of a hash cannot expire in this store'
 
 type Types = Readonly<Record<number, ReadValue>>
 
-/** The types of both dialects, by their numbers. */
+/** The readers for the RDB value types that Redis and Valkey have in common, by type number. */
 const COMMON_TYPES: Types = {
   0: (reader) => ({ type: 'string', value: reader.string() }),
   1: list(strings()),
