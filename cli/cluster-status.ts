@@ -23,7 +23,7 @@ export interface ChainPicture {
   readonly wanted: number | null
   /** Members in chain order, then the joiner, then other servers that have a replica. */
   readonly rows: readonly ReplicaRow[]
-  /** The newest entry that any replica holds. */
+  /** The seq of the newest log entry that any replica of the chain holds. */
   readonly last: number
 }
 
@@ -73,13 +73,19 @@ function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ChainPictur
 export const lagOf = ({ last }: ChainPicture, replica: ReplicaStatus): number =>
   Math.max(0, last - (replica.last ?? last))
 
-/** Returns the manager's notes about chains, from the server that has the newest copy. */
+/**
+ * Returns the chain manager's notes, which explain what each chain is waiting for. Servers report copies of
+ * the notes, and the newest copy is used.
+ */
 export function notesOf(servers: readonly ServerStatus[]): readonly ChainNote[] {
   const heard = statusesOf(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
   return heard.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
 }
 
-/** The notes as lines for the terminal. Each reason contains the name of its chain. */
+/**
+ * Formats the chain manager's notes for the terminal, one line each. The text of a note already names its
+ * chain.
+ */
 export const noteLines = (notes: readonly ChainNote[]): string[] => notes.map(({ reason }) => `! ${reason}`)
 
 /** Sorts c2 before c10. */
@@ -138,7 +144,9 @@ const blankRow = (chain: string, server: string, remark: string): Row => [
   remark,
 ]
 
-/** Members that have not reported about this chain. */
+/**
+ * Returns the servers that the chain's configuration lists, but that have reported no status for this chain.
+ */
 const silentMembers = ({ members, rows }: ChainPicture): string[] =>
   members.map(({ server }) => server as string).filter((server) => !rows.some((row) => row.server === server))
 

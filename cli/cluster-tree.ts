@@ -27,10 +27,10 @@ export interface ClusterTree {
   readonly slotOrders: readonly SlotOrder[]
   /** Registered servers by id. */
   readonly servers: ReadonlyMap<string, ServerRegistration>
-  /** Servers with a drain marker. */
+  /** The servers that an operator has marked for draining, which removes them from their chains. */
   readonly drains: readonly string[]
   readonly orders: Orders
-  /** The manager's notes: what chains wait for, and why. */
+  /** The chain manager's explanations of what each chain is waiting for. */
   readonly notes: readonly ChainNote[]
 }
 
@@ -43,7 +43,8 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
       `${PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
     )
   }
-  // Read the orders before the chains. Then, if an order is already deleted, the chains show its result.
+  // Read the pending requests to move slots (orders) before the chains. The manager deletes such a request
+  // when it is done. So if a request is missing here, the chains that we read next already show its result.
   const slotOrders = await readSlotOrders(client)
   const names = (await childrenOf(client, PATHS.chains)).sort(byNumber)
   const chains = (await Promise.all(names.map((chain) => readChain(client, chain)))).filter(
@@ -113,7 +114,9 @@ export function chainNamed({ chains }: ClusterTree, name: string): ChainZnode {
   throw new Error(`there is no chain ${name}; there are ${chains.map(({ chain }) => chain).join(', ')}`)
 }
 
-/** Describes a chain's members, and what it waits for according to the manager's notes. */
+/**
+ * Returns a text that lists a chain's members, and says what the chain manager is waiting for in this chain.
+ */
 export const chainStory = ({ notes }: ClusterTree, { chain, members, joining }: ChainConfig): string => {
   const why = notes.filter((note) => note.chain === chain).map(({ reason }) => `; ${reason}`)
   return `${chain}: ${membersText(members, joining)}${why.join('')}`

@@ -43,7 +43,7 @@ export function parseMembers(text: string, what: string): EnsembleMember[] {
   })
 }
 
-/** Parses a member's number from `coordinator-4` or `4`. */
+/** Parses a coordinator's number from `coordinator-4` or `4`. */
 export function numberOf(text: string): number {
   const number = Number(/^(?:[A-Za-z0-9_-]+-)?(\d{1,3})$/.exec(text)?.[1] ?? 0)
   if (number >= 1 && number <= 127) return number
@@ -52,7 +52,7 @@ export function numberOf(text: string): number {
   )
 }
 
-/** Describes a new member in ZooKeeper's notation. */
+/** Formats a coordinator that is to be added, in the notation of ZooKeeper's `reconfig` command. */
 export function joiningText(text: string, role: EnsembleRow['role']): string {
   const [member, ...others] = parseMembers(text, 'member')
   if (member === undefined || others.length > 0) throw new UsageError('one member at a time')
@@ -92,7 +92,9 @@ export const clientAddressesOf = ({ rows }: EnsembleConfig) =>
   rows.map(({ clientHost, clientPort }) => ({ host: plainHost(clientHost), port: clientPort }))
 
 /**
- * @param stateOf - returns the state of the member with this client address. Default: no states are shown.
+ * Formats the list of coordinators for the terminal.
+ * @param stateOf - returns the state of the coordinator with this client address. Default: no states are
+ * shown.
  */
 export function configText(config: EnsembleConfig, stateOf?: (client: string) => string): string {
   const rows = configJson(config).members.map(({ number, role, peer, client }) => [

@@ -22,7 +22,7 @@ export interface EnsembleArguments extends SecretArguments, TlsArguments {
   /** Additional logins, each as `scheme:credentials`. */
   readonly auth?: readonly string[] | undefined
   /**
-   * Whether the work may take any time. Otherwise connecting and working together must end within `timeout`.
+   * True if the command may run without a time limit. Otherwise it must connect and finish within `timeout`.
    */
   readonly endless?: boolean
 }
@@ -74,8 +74,9 @@ export async function withEnsemble<Result>(
 }
 
 /**
- * Returns the login and the ACL for new znodes. With a secret or a member's certificate, only the cluster may
- * access them. Otherwise everybody may.
+ * Returns how to log in at the coordinators, and the access list (ACL) for new znodes. If we have the
+ * cluster's secret or the certificate of a cluster process, only the cluster may access these znodes.
+ * Otherwise everybody may.
  */
 export function accessOf(args: EnsembleArguments, tls = tlsOf(args)): TreeAccess {
   return tls?.unit === MEMBER_UNIT ? CERTIFIED_TREE : treeAccess(secretOf(args))
@@ -121,7 +122,7 @@ async function atMost<Result>(ms: number, work: Promise<Result>, otherwise: () =
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(otherwise())), ms)
   })
-  work.catch(() => {}) // it may still fail when we no longer wait for it
+  work.catch(() => {}) // avoids an unhandled rejection if `work` fails after the timeout
   try {
     return await Promise.race([work, late])
   } finally {

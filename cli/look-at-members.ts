@@ -15,7 +15,7 @@ export interface SeenMember {
   /** `host:port` for clients. */
   readonly client: string
   readonly answers: boolean
-  /** Whether the member knows a leader, which means that a majority is up. */
+  /** Whether this coordinator knows a Raft leader, which means that a majority of the coordinators is up. */
   readonly serves: boolean
   readonly state: string
 }

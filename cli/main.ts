@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 /**
- * The entry point. Cluster commands run from the bundle, because loading their modules one by one would take
- * most of their run time. The other commands run unbundled, because they look for pages and workers next to
- * their own modules.
+ * The entry point of `catenary`. The commands that run or use a cluster are loaded from one prebuilt bundle,
+ * because loading their modules one by one would take most of their run time. The other commands are not
+ * bundled, because they look for web pages and worker scripts next to their own source files.
  */
 import { CLUSTER_COMMANDS, loaderOf } from './cluster-commands.ts'
 

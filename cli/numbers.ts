@@ -2,7 +2,10 @@ import type { Arguments } from 'yargs'
 import { SLOT_COUNT } from '../protocol/slots.ts'
 import { UsageError } from './arguments.ts'
 
-/** Least and greatest value of numeric options. Some of them are stored for the whole cluster. */
+/**
+ * The least and greatest allowed value of each numeric option. The check matters, because some of these
+ * values are stored as settings of the whole cluster.
+ */
 const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   port: [0, 65_535],
   'http-port': [0, 65_535],

@@ -66,7 +66,10 @@ export const logOption = {
   },
 } as const
 
-/** Options that the first manager of a new cluster stores. Later managers read them. */
+/**
+ * Options that apply only when a cluster is created. Its first chain manager stores them at the coordinators,
+ * and later managers use the stored values.
+ */
 export const clusterShapeOptions = {
   chains: numberOr(1, 'For a new cluster: number of chains'),
   replicas: numberOr(3, 'For a new cluster: number of members of a chain'),

@@ -1,4 +1,7 @@
-/** Changes the number of chains: writes the order, checks that slots can move, and reports the progress. */
+/**
+ * Changes the number of chains: checks that slots can move, asks the chain manager for the change, and
+ * reports the progress.
+ */
 
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
@@ -16,11 +19,11 @@ import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
 import { managerView } from './manager-view.ts'
 
 /**
- * Orders the cluster to have `count` chains.
+ * Asks the chain manager to change the number of chains to `count`.
  *
  * @param acl - the access list that this session gives to new znodes.
  * @returns the names of the chains.
- * @throws if the cluster cannot have that many chains, or cannot add them in one order. The message names the
+ * @throws if the cluster cannot have that many chains, or cannot add them all at once. The message names the
  * limit.
  */
 export async function orderChainCount(
@@ -38,8 +41,8 @@ export async function orderChainCount(
   try {
     return await orderChains(client, count)
   } catch (error) {
-    // The coordinators do not report their request size limit. They just close the connection if a request
-    // exceeds it.
+    // Check the size of our request here. The coordinators do not report their size limit, and just close the
+    // connection if a request exceeds it.
     const [added, addedMax] = [count - tree.chains.length, addedAtOnceMax(tree, acl)]
     if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
     throw new Error(
@@ -50,8 +53,8 @@ export async function orderChainCount(
 }
 
 /**
- * Returns how many chains one order can add. The new options and one znode per new chain must fit into one
- * request.
+ * Returns how many chains can be added at once. The new options and one znode per new chain must fit into one
+ * request to the coordinators.
  */
 function addedAtOnceMax({ options }: ClusterTree, acl: readonly Acl[]): number {
   const longest = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const

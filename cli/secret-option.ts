@@ -13,7 +13,7 @@ export const secretOption = {
   },
 } as const
 
-/** Options of processes that may run the manager. */
+/** The option for replacing the cluster's secret. Only commands that may run the chain manager accept it. */
 export const formerSecretOption = {
   'former-secret-file': text(
     'With a new --secret-file: file with the previous secret, which still protects the coordinators’ tree',

@@ -3,7 +3,10 @@ import type { ClusterTree } from './cluster-tree.ts'
 
 type Tree = Pick<ClusterTree, 'options' | 'servers'>
 
-/** Describes the servers that have not adopted the setting yet, or returns null if there are none. */
+/**
+ * Describes the data servers that have not adopted the cluster's session timeout yet, or returns null if all
+ * have.
+ */
 export function notYetTimed({ options, servers }: Tree): string | null {
   const wantedMs = options.sessionTimeoutMs
   const late = [...servers.values()]

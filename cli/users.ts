@@ -29,8 +29,8 @@ export const GRANTS_HELP = [
 ].join(' ')
 
 /**
- * Opens a session that may read the users.
- * @throws if there is neither a secret nor a member's certificate.
+ * Opens a coordinator session that may read the znodes of the users.
+ * @throws if we have neither the cluster's secret nor the certificate of a cluster process.
  */
 export function withUsers<Result>(
   args: EnsembleArguments,
@@ -60,7 +60,7 @@ export const toGrants = (texts: readonly string[]): Grant[] =>
 
 const isSame = (one: Grant) => (other: Grant) => one.role === other.role && one.prefix === other.prefix
 
-/** Adds grants, each of them once. */
+/** Returns a user's permissions (grants) with `added` appended, without duplicates. */
 export const withGrants = (had: readonly Grant[], added: readonly Grant[]): Grant[] => [
   ...had,
   ...added.filter((grant, i) => !had.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),

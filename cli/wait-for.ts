@@ -7,8 +7,8 @@ import { exitAfter, interrupted, note } from './output.ts'
 const LOOK_EVERY_MS = 250
 
 /**
- * Reads the cluster's state until there is nothing left to wait for, and prints the reason when it changes.
- * Ctrl-C prints `ifInterrupted` and ends the process.
+ * Polls the cluster's state until `reason` returns null. Until then, `reason` says what we are waiting for,
+ * and each new text is printed. Ctrl-C prints `ifInterrupted` and ends the process.
  */
 export async function waitFor(
   client: CoordinatorClient,

@@ -7,8 +7,8 @@ export const yesOption = {
 } as const
 
 /**
- * Describes which guarantee for acknowledged writes a change of the options would weaken, or returns null if
- * none.
+ * Returns a warning if the new options make it more likely that acknowledged writes are lost, for example
+ * because a chain gets only one replica. Otherwise returns null.
  */
 export function whatGetsWeaker(before: ClusterOptions, after: ClusterOptions): string | null {
   if (DURABILITIES.indexOf(after.durability) > DURABILITIES.indexOf(before.durability))

@@ -1,7 +1,10 @@
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 
-/** Writes an order for the manager. It replaces an earlier one at the same path. */
+/**
+ * Writes an *order*: a znode that asks the chain manager to do something, such as to move a head. It replaces
+ * an earlier order at the same path.
+ */
 export async function writeOrder(
   client: CoordinatorClient,
   path: string,

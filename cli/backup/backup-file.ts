@@ -121,7 +121,7 @@ export interface BackupSummary {
   readonly bytes: number
 }
 
-/** Number of keys that clients see, in all chains of a backup. */
+/** Sums the key counts of all chains in a backup. A collection, such as a hash, counts as one key. */
 export const keysIn = (chains: readonly ChainHead[]): number =>
   chains.reduce((sum, { keys }) => sum + keys, 0)
 
@@ -169,7 +169,10 @@ export async function readBackup(
   }
 }
 
-/** Checks the order of the blocks, and that their counts agree. */
+/**
+ * Checks that the blocks of a backup file come in a valid order, and that the counts stored in the file match
+ * its content.
+ */
 class Order {
   #head: BackupHead | null = null
   #chain: ChainHead | null = null

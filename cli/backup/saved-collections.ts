@@ -12,22 +12,26 @@ import type { Key } from '../../protocol/ids.ts'
 import { MemberBatch } from '../records/member-batch.ts'
 import type { ImportRecord, MembersRecord } from '../records/record.ts'
 
-/** A part of a stored collection that holds one of its members. */
+/** A stored item that holds one member of a collection, such as a field of a hash. */
 type MemberPart = Part & { readonly type: CollectionType }
 const isMember = (part: Part): part is MemberPart => part.type !== null
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
- * Converts the stored items of one chain to import records. Items arrive in key order: the tombstones of
- * deleted collections come before all members, and the members of each collection are adjacent.
+ * Converts the items of one chain in a backup to the records that `import` stores. Items arrive in key order.
+ * So the markers of deleted collections (tombstones) come before all collection members, and the members of
+ * each collection are adjacent.
  */
 export class SavedCollections {
-  /** The key prefixes of the parts of deleted collections. */
+  /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */
   readonly #dead = new Set<Key>()
   /** The collection whose members are being read. */
   #open: { readonly siblings: Key; readonly batch: MemberBatch } | null = null
-  /** Expiry records of collections whose key was read before their members. They are returned at the end. */
+  /**
+   * Records that set a collection's expiry time, but were read before the collection's members. They are held
+   * back until the end of the chain, when the members have been restored.
+   */
   readonly #early: MembersRecord[] = []
 
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
@@ -47,7 +51,7 @@ export class SavedCollections {
     return []
   }
 
-  /** Returns what is left at the end of the chain. */
+  /** Returns the records that are still buffered. Call this after the last item of a chain. */
   end(): ImportRecord[] {
     return [...this.#close(), ...this.#early]
   }

@@ -73,16 +73,18 @@ interface RestoredTree {
 }
 
 /**
- * Whether a znode is restored from a backup. In the cluster's own tree, only the users are. The rest
- * describes the old cluster, or holds orders for it, such as to move slots or to drain a server.
+ * Whether a znode is restored from a backup. Below the path that Catenary itself uses, only the users are
+ * restored. The other znodes there describe the old cluster, or hold requests to its chain manager, such as
+ * to move slots.
  */
 const isRestored = (path: string) =>
   !isInTree(path) || path === TREE || path === PATHS.users || path.startsWith(`${PATHS.users}/`)
 
 /**
- * Restores znodes, parents first. Existing ones stay, unless `overwrite` is set. A client may still remember
- * a version or a sequential name from before. Both counters are therefore restored too, so that no version or
- * name is used twice.
+ * Restores znodes, parents first. Existing znodes are kept, unless `overwrite` is set.
+ *
+ * Each znode's data version and its counter for sequential children are restored too. A client may still
+ * remember an old version or child name, so neither may be used a second time.
  */
 export async function restoreZnodes(
   client: CoordinatorClient,
@@ -128,8 +130,9 @@ async function restoreZnode(
 }
 
 /**
- * Writes a znode `times` times, to restore its version. The last write of each transaction holds the data, so
- * no reader sees the znode empty.
+ * Writes a znode `times` times, because that is the only way to raise its version to the saved one. The
+ * writes are grouped into transactions. The last write of each holds the data, so no reader sees the znode
+ * empty.
  */
 async function write(
   client: CoordinatorClient,

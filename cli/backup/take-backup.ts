@@ -1,4 +1,7 @@
-/** Copies the chains one after another, each at one seq, from a member that serves it. */
+/**
+ * Takes a backup. It copies the chains one after another, each as a snapshot at one log position, from one of
+ * the chain's serving replicas.
+ */
 
 import type { IncomingMessage } from 'node:http'
 import { servingMembers } from '../../protocol/chain-config.ts'

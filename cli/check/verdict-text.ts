@@ -4,9 +4,12 @@ import type { History } from '../../sim/checker/formats/history.ts'
 import type { ModelName, Operation } from '../../sim/checker/operations.ts'
 import { NOT_CHECKED, type PartVerdict, type Verdict } from '../../sim/checker/verdict.ts'
 
-/** Number of parts that are shown in full. */
+/**
+ * A history is checked in independent parts. This many of the parts that were not found linearizable are
+ * printed in detail.
+ */
 const PARTS_MAX = 5
-/** Longest history that is shown completely. */
+/** The maximum number of operations that are printed for one part of a history. */
 const OPERATIONS_MAX = 40
 const STATE_CHARS_MAX = 300
 

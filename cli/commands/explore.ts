@@ -59,7 +59,10 @@ type Arguments = InferredOptionTypes<typeof options> & { readonly what: 'chain' 
 
 const LIMIT_OPTIONS = ['depth', 'minutes', 'states', 'json', 'fault']
 const CHAIN_AND_MOVE_OPTIONS = ['members', 'writes', 'reads', 'crashes', 'hasty', 'every-order'] as const
-/** The options that describe the scope of each model. */
+/**
+ * For each protocol that can be explored, the options that bound the search, such as the number of members,
+ * writes and crashes.
+ */
 const SCOPE_OPTIONS: Readonly<Record<Arguments['what'], readonly (keyof typeof options)[]>> = {
   chain: [...CHAIN_AND_MOVE_OPTIONS, 'joins', 'rotations', 'partitions', 'restarts', 'snapshots', 'holds'],
   move: [...CHAIN_AND_MOVE_OPTIONS, 'targets', 'moves', 'retries', 'power-cuts'],

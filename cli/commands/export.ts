@@ -52,8 +52,8 @@ export const exportCommand = command({
         await exportAll(client, { file, prefix, format, target: await open() })
       })
     } finally {
-      // Write the failure marker, so that the reader of the pipe does not mistake empty output for an empty
-      // store.
+      // We could not connect, so write a line that marks the export as failed. Otherwise the reader of the
+      // pipe would mistake the empty output for an empty store.
       if (!isConnected && file === '-') process.stdout.write(format.failure)
     }
   },
@@ -62,7 +62,10 @@ export const exportCommand = command({
 interface Format {
   readonly encoding: BufferEncoding
   textOf(record: ImportRecord): string
-  /** The marker that ends an incomplete output. */
+  /**
+   * The text that is written at the end of a failed export, so that its reader can tell that the output is
+   * incomplete.
+   */
   readonly failure: string
 }
 

@@ -67,8 +67,9 @@ export const natsGatewayCommand = command({
 const EVERYTHING = 'read and write all keys'
 
 /**
- * Describes what the broker's clients may do. The gateway cannot tell them apart, and uses one login for all.
- * @throws {UsageError} if they would get the operator's rights without `--insecure`.
+ * Returns a text that says which permissions the NATS clients get through this gateway. They all get the
+ * same, because the gateway cannot tell them apart and uses one login for all.
+ * @throws {UsageError} if they would get the operator's permissions without `--insecure`.
  */
 function rightsOfAskers(args: InferredOptionTypes<typeof options>): string {
   // Over nats the servers have no logins, because the broker's accounts control access.

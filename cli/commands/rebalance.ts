@@ -68,13 +68,16 @@ export const rebalanceCommand = command({
   },
 })
 
-/** Describes the manager's next move, or returns null if the order has ended. */
+/**
+ * Returns a progress message while the request to rebalance is pending, or null once the chain manager has
+ * finished with it.
+ */
 function stillUneven(tree: ClusterTree): string | null {
   if (!tree.orders.balance) return null
   return outOfShape(tree, undefined) ?? movesOf(tree)[0]?.reason ?? 'the manager looks once more'
 }
 
-/** All moves that an order to balance leads to. */
+/** Predicts all changes that the chain manager would make if it were asked to rebalance the cluster now. */
 const movesOf = (tree: ClusterTree) =>
   allMoves(managerView({ ...tree, orders: { ...tree.orders, balance: true } }))
 

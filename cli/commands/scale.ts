@@ -94,7 +94,7 @@ async function scaleMembers(
   say(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
 }
 
-/** Computes the options that change the number of members of one chain, or of all. */
+/** Returns the cluster options with a new replication factor, either for one chain or for all chains. */
 export function withReplicas(
   { replicationFactor, chainReplicas }: ClusterOptions,
   replicas: number,

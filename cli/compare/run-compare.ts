@@ -126,8 +126,8 @@ function finish(store: ResultsStore, out: string, isInterrupted: boolean): numbe
 }
 
 /**
- * Returns the plan without the stores that are missing, for the time estimate. The report still lists them as
- * missing.
+ * Returns the benchmark plan without the stores that are not available on this machine, so that the time
+ * estimate is right. The report still lists them as missing.
  */
 async function presentPart(plan: Plan): Promise<Plan> {
   const missing = new Set<string>()
@@ -150,7 +150,10 @@ function refuseUnknown(systems: readonly string[] | null): void {
       )
 }
 
-/** Adds the papers' figures, first with the costs of the papers' machines, then with costs measured here. */
+/**
+ * Adds reproductions of the research papers' figures to the results. They are computed twice: for machines
+ * like those in the papers, and from the measurements on this machine.
+ */
 async function addFigures(store: ResultsStore, quick: boolean, signal: AbortSignal): Promise<void> {
   const { measuredFigures, paperFigures } = await import('../../compare/paper/figures.ts')
   const figures: Figure[] = []

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, StoreError } from '../../client/index.ts'
 import type { CityRecord } from './cities.ts'
 
-/** Counts and delays of one period. */
+/** The operation counts and the longest delays that the demo's clients measured in one period. */
 export interface Stretch {
   reads: number
   writes: number
@@ -16,7 +16,10 @@ export interface Stretch {
   slowestWriteMs: number
 }
 
-/** A counter, which must end between `acknowledged` and `acknowledged + unknown`. */
+/**
+ * Counts the increments that were sent to one counter key. Its final value must be at least `acknowledged`,
+ * and at most `acknowledged + unknown`, where `unknown` counts increments with an unknown outcome.
+ */
 interface Counter {
   acknowledged: number
   unknown: number
@@ -52,9 +55,9 @@ export class Load {
   }
 
   /**
-   * Sets the share of reads to 0.95 or 0.5. Readers and writers are different workers, because a worker that
-   * is blocked on a write could not show that reads continue. Each begins operations at fixed intervals, and
-   * does not make up for missed ones.
+   * Sets the fraction of operations that are reads, to 0.95 or 0.5. Readers and writers are separate workers,
+   * so that reads visibly continue while writes are blocked. Each worker starts operations at fixed
+   * intervals, and skips those that it has missed.
    */
   set readShare(share: number) {
     this.#readShare = share

@@ -1,4 +1,6 @@
-/** Runs an exploration with a time limit, and prints the result. */
+/**
+ * Runs an exhaustive search of a protocol's states (model checking) with a time limit, and prints the result.
+ */
 import type { BrokenRule } from '../../sim/broken/rule.ts'
 import { ChainModel } from '../../sim/explore/chain/model.ts'
 import type { ChainScope } from '../../sim/explore/chain/scope.ts'
@@ -52,7 +54,10 @@ export function exploreMove(scope: MoveScope, limits: ExploreLimits): Promise<vo
 const counted = (counts: Readonly<Record<string, number>>): string[] =>
   Object.entries(counts).flatMap(([name, count]) => (count === 0 ? [] : [`${count} x ${name}`]))
 
-/** Describes which orders of events are tried. */
+/**
+ * Returns a text that says which interleavings of events the search tries. `holds` limits how many events may
+ * be delayed; null means that every order is tried.
+ */
 function boundOf(holds: number | null): string {
   if (holds === null) return 'every order'
   const held = holds === 0 ? 'nothing' : `at most ${holds} of the other things`

@@ -40,8 +40,8 @@ export async function lookAtAll(
 }
 
 /**
- * Returns the addresses of all members of the ensemble. If the ensemble does not answer, returns those on the
- * command line.
+ * Returns the addresses of all coordinators, as the coordinators themselves list them. If they do not answer,
+ * returns the addresses on the command line.
  */
 async function coordinatorAddresses(args: EnsembleArguments, tls: TlsSource | null): Promise<Address[]> {
   const named = [...parseServers(args.coordinator).addresses]

@@ -23,7 +23,10 @@ export interface Findings {
   readonly tree?: Pick<ClusterTree, 'options' | 'servers'>
 }
 
-/** A coordinator needs room for its next snapshots. */
+/**
+ * A coordinator with less free disk space than this is reported, because it needs room for its next
+ * snapshots.
+ */
 const COORDINATOR_FREE_MIB_MIN = 64
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
@@ -108,8 +111,8 @@ function chainProblems(picture: ChainPicture): string[] {
 }
 
 /**
- * Reports servers that have no lease although the coordinators work. Without coordinators, no server has a
- * lease.
+ * Reports data servers that have no read lease although the coordinators work. While the coordinators are
+ * down, no server has a lease, so that is not reported for each server.
  */
 function leaseProblems({ servers, coordinators }: Findings): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []

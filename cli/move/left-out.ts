@@ -3,7 +3,7 @@
 /** Maximum number of items that are listed at the end of an import. */
 const NAMED_MAX = 100
 
-/** Shows what was left out, a line for each. */
+/** Formats the items that the import could not store, one line for each. */
 function listed(leftOut: readonly string[]): string {
   const lines = leftOut.slice(0, NAMED_MAX)
   if (leftOut.length > NAMED_MAX) lines.push(`and ${leftOut.length - NAMED_MAX} more`)

@@ -13,9 +13,15 @@ import { areaOf, DATABASES, inDatabase } from '../../redis/databases.ts'
 import type { RdbKey } from '../../redis/rdb/items.ts'
 import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
 
-/** How much longer a part's key is than its collection's key, up to and including the part's letter. */
+/**
+ * Each member of a collection is stored under its own key. That key begins with a prefix that is this many
+ * bytes longer than the collection's key.
+ */
 const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1
-/** Bytes between the letter of a part and the name of its member: a position, a score, or a number in a list. */
+/**
+ * For each collection type, the extra bytes in a member's storage key besides the prefix and the member's
+ * name. They hold the hash of the name, the score, or the item's number in a list.
+ */
 const ID_BYTES: Readonly<Record<CollectionType, number>> = {
   hash: POSITION_BYTES,
   set: POSITION_BYTES,
@@ -24,8 +30,8 @@ const ID_BYTES: Readonly<Record<CollectionType, number>> = {
 }
 
 /**
- * Largest value of a member. It is smaller than other values, because it is written together with its
- * collection's root.
+ * The largest value of a collection's member. It is below the usual limit, because the collection's header
+ * (its root) is part of the same write.
  */
 const MEMBER_BYTES_MAX = VALUE_BYTES_MAX - rootToBytes({ type: 'hash', born: NO_SEQ, counts: [0, 0] }).length
 

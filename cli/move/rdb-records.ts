@@ -18,12 +18,18 @@ export interface Selection {
   readonly fromKey: number
 }
 
-/** The outcome for a key. A key is `unwanted` if it is not in the selection. */
+/**
+ * What the import does with a key of the RDB file. `unwanted` means that the user's choice of database or
+ * first key excludes it.
+ */
 export type Fate = 'stored' | 'expired' | 'refused' | 'unwanted'
 
-/** One step of the import. A large collection takes several steps, which have the same key number. */
+/**
+ * One step of the import: at most one record to store. A large collection takes several steps, all with the
+ * same `number`.
+ */
 interface Step {
-  /** Number of the key. */
+  /** The position of the key in the RDB file, counted from 1. */
   readonly number: number
   readonly record?: ImportRecord
   /** Names what cannot be stored here, and says why. */
@@ -40,7 +46,7 @@ export class RdbRecords {
    * members.
    */
   readonly #refusedCollections = new Map<number, string>()
-  /** The number of keys with each fate, by database. */
+  /** For each Redis database, how many of its keys are stored, expired, refused or unwanted. */
   readonly counts = new Map<number, Record<Fate, number>>()
 
   /** Checks the whole file. @throws {RdbError} it is damaged, or of an unknown format. */

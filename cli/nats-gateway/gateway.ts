@@ -243,7 +243,8 @@ class FeedPublisher {
   async #run(): Promise<void> {
     const { client, logger } = this.#options
     /**
-     * The changes before these positions have reached the broker. Null starts the feed with the next change.
+     * For each chain, the log position up to which its changes have reached the broker. While this is null,
+     * the feed starts with the next new change.
      */
     let sent: Readonly<Record<string, number>> | null = null
     let hasGap = false
@@ -278,7 +279,10 @@ class FeedPublisher {
     }
   }
 
-  /** Tells the subscribers that changes before these positions are missing. */
+  /**
+   * Tells the subscribers that the feed has a gap: changes before these log positions (one per chain) were
+   * not published.
+   */
   #tellGap(positions: Readonly<Record<string, number>>): Promise<void> {
     const body = Buffer.from(JSON.stringify({ gap: true, positions }))
     this.#connection.publish(`catenary.${this.#options.cluster}.feed.gap`, body)
@@ -290,8 +294,9 @@ class FeedPublisher {
     const positions = new Map<string, number>()
     for (const change of changes) {
       const { chain, epoch, seq } = change
-      // JetStream drops a message whose id it has seen. The id includes the cluster, because other clusters
-      // may share the stream, and the epoch, because a seq may be reused after a reset of the chain.
+      // Build a unique message id, because JetStream drops a message whose id it has already seen. The id
+      // includes the cluster, because other clusters may share the stream. It includes the epoch, because a
+      // chain may reuse a seq after it was reset.
       const entry = `${client.clusterId}.${chain}.${epoch}.${seq}`
       const position = positions.get(entry) ?? 0
       positions.set(entry, position + 1)

@@ -158,7 +158,9 @@ function text(value: unknown, name: string): string {
   throw bad(`${name} is missing: give text as ${name}, or any bytes as ${name}Base64`)
 }
 
-/** Reads the fields that are there, and checks their types. */
+/**
+ * Returns those of the optional fields in `types` that the request has. Throws if a field has the wrong type.
+ */
 function pick<Name extends string>(
   request: Json,
   types: Readonly<Record<Name, 'number' | 'boolean'>>,

@@ -11,8 +11,9 @@ interface StreamCheckOptions {
 }
 
 /**
- * Warns about each harmful stream once. A stream acknowledges whatever it stores. If it covers the subjects
- * of requests, clients get that acknowledgement before the gateway's answer.
+ * Warns once about each JetStream stream that captures the gateway's request subjects. Such a stream
+ * acknowledges every request that it stores, and clients receive that acknowledgement before the gateway's
+ * real answer.
  */
 export class StreamCheck {
   readonly #options: StreamCheckOptions

@@ -16,10 +16,11 @@ const ADDITIONS: Readonly<
 }
 
 /**
- * Builds the commands that store a record, whatever its key held before.
+ * Builds the Redis commands that store one import record, whatever its key held before.
  *
- * Every record of a large collection sets the time of expiry again. The key may expire between two records,
- * and the second record must not leave a partial collection that never expires.
+ * A large collection is split into several records, and each of them sets the expiry time again. If only the
+ * first did, the key could expire between two records, and the next record would create a partial collection
+ * that never expires.
  */
 export function commandsOf(record: ImportRecord): readonly RecordCommand[] {
   const commands: RecordCommand[] = []

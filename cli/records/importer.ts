@@ -24,7 +24,10 @@ export interface Store extends Pick<Client, 'put' | 'transaction' | 'chainOf'> {
   putMembers(record: MembersRecord): Promise<unknown>
 }
 
-/** Members are stored without a script, because not every kind of replication runs scripts. */
+/**
+ * Adapts a client for the importer. Collection members are written with plain Redis commands instead of a Lua
+ * script, because not every replication protocol can run scripts.
+ */
 export const storeOver = (client: Client): Store => ({
   put: (key, value, options) => client.put(key, value, options),
   transaction: (transaction) => client.transaction(transaction),
@@ -39,12 +42,18 @@ const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
  * value.
  */
 const GROUP_MAX = 256
-/** A record up to this size counts as small. The key of such a record cannot be too long. */
+/**
+ * Only records up to this size are grouped into transactions. It equals the key size limit, so a grouped
+ * record never has a key that is too long.
+ */
 const GROUPED_BYTES_MAX = KEY_BYTES_MAX
 
 interface Taken {
   readonly line: number
-  /** The line of the first record of this collection. For any other record, its own line. */
+  /**
+   * The input line at which an import must resume if this record fails. For a collection that spans several
+   * records, it is the line of the first one. Otherwise it is the record's own line.
+   */
   readonly firstLine: number
   readonly record: ImportRecord
   /** The key as a string. */
@@ -59,7 +68,10 @@ export class Importer {
   readonly #keys = new ShortLivedMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #growing = new Map<string | null, Taken[]>()
-  /** The latest record that replaces its key's value. Later records may add members to it. */
+  /**
+   * The key and input line of the latest record that began a new value. The following records may add more
+   * members to that collection.
+   */
   #begun = { name: '', line: 0 }
   #bytes = 0
   #next = 1
@@ -92,12 +104,14 @@ export class Importer {
   }
 
   /**
-   * Takes a record as soon as there is room for it. It is sent at the end of this iteration at the latest.
+   * Accepts a record as soon as the limits on outstanding records allow it. The record is sent at the end of
+   * the current event loop iteration at the latest.
    */
   async put(line: number, record: ImportRecord): Promise<void> {
     const bytes = bytesOf(record)
     const name = record.key.toString('latin1')
-    // Wait for earlier puts of this key, so that its last line wins even if an earlier put is retried.
+    // Wait until earlier writes of this key have finished. Otherwise a retry of an earlier write could
+    // overwrite the value from a later input line.
     while (this.#keys.has(name) || this.#isFull(bytes)) await this.#nextAnswer()
     if (this.#error !== null) return
     const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && name.length > 0

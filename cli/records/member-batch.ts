@@ -1,6 +1,6 @@
 import type { MembersRecord } from './record.ts'
 
-/** Bounds of one record. */
+/** The maximum number of collection members in one record, and their maximum total size. */
 const MEMBERS_MAX = 1000
 const BYTES_MAX = 1024 * 1024
 

@@ -105,7 +105,10 @@ const decoded = (text: string, encoding: Encoding): Buffer | null =>
 
 const MEMBER_NAMES = Object.values(MEMBERS).flatMap(({ name }) => [name, `${name}Base64`])
 
-/** The fields of `get --json` and `scan --json` are allowed as well. */
+/**
+ * The field names that a record may have. They include the extra fields that `get --json` and `scan --json`
+ * print, so that their output can be imported.
+ */
 const NAMES = new Set([
   'key',
   'keyBase64',

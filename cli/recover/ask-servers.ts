@@ -62,7 +62,7 @@ export async function askServers(
   }
 }
 
-/** Makes a new payload each time, because the transport keeps it. */
+/** Encodes the two requests anew for each server, because the transport keeps the buffer that it is given. */
 const requests = () =>
   encodeClientBatch([
     { type: 'status-request', call: 1 },

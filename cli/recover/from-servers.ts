@@ -30,9 +30,10 @@ const AGAIN_MS = 500
 const SLOW_ANSWER_MS = 2000
 
 /**
- * Waits until no server has a lease. A lease that is renewed shows that the old coordinators are alive, and a
- * second ensemble must not start beside them.
- * @throws if a lease was renewed.
+ * Asks the data servers for their status, repeatedly, until none of them holds a lease from the old
+ * coordinators.
+ * @throws if a lease is renewed. The old coordinators are then still alive, and new ones must not start
+ * beside them.
  */
 export async function hearUnled(args: StoreArguments, addresses: readonly string[]): Promise<Heard> {
   const ends = new Map<string, number>()
@@ -43,7 +44,8 @@ export async function hearUnled(args: StoreArguments, addresses: readonly string
     for (const { server, leaseMs } of leased) {
       const endsMs = performance.now() + leaseMs
       const before = ends.get(server) ?? endsMs
-      // Allow for the time that an answer may have been in flight.
+      // A lease that now ends later than before was renewed. Tolerate a small difference, because a slow
+      // answer also makes a lease seem to end later.
       if (endsMs > before + SLOW_ANSWER_MS)
         throw new Error(
           `${server} has a lease that is renewed: coordinators of this cluster are alive. If they are to be given up, stop them first`,
@@ -54,7 +56,11 @@ export async function hearUnled(args: StoreArguments, addresses: readonly string
   }
 }
 
-/** @throws if acknowledged writes might be lost and `force` is not set. The message says what to do. */
+/**
+ * Chooses the cluster's options and the newest configuration of each chain, from the servers' reports and
+ * from what a surviving coordinator has `kept`.
+ * @throws if acknowledged writes might be lost and `force` is not set. The message says what to do.
+ */
 export function newestOf({ asked, statuses }: Heard, kept: Kept | null, force: boolean): Kept {
   const options = withKnownChains(optionsOf(statuses, kept, asked), statuses.map(serverReportOf))
   const found = recoverChains(
@@ -62,7 +68,8 @@ export function newestOf({ asked, statuses }: Heard, kept: Kept | null, force: b
     statuses.map(serverReportOf),
     kept?.configurations ?? [],
   )
-  // A chain that neither coordinators nor servers know has not been created yet.
+  // Refuse a chain that no server knows, unless a surviving coordinator's data is available. If that
+  // coordinator does not know the chain either, the chain has simply not been created yet.
   if (found.unknown.length > 0 && kept === null)
     throw new Error(
       `no server knows a configuration of ${found.unknown.join(', ')}: name the servers that hold their data\n${answers(asked)}`,

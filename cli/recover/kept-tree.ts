@@ -1,4 +1,7 @@
-/** Updates the tree of the one coordinator that is left with what the data servers know. */
+/**
+ * Recovery after all coordinators but one are lost: updates that coordinator's znodes with what the data
+ * servers know.
+ */
 
 import type { StoppedTree } from '../../coordinator/process/new-ensemble.ts'
 import { addressText } from '../../protocol/address.ts'
@@ -16,9 +19,10 @@ import { splitList } from '../options.ts'
 import { hearUnled, newestOf, type RecoverArguments } from './from-servers.ts'
 
 /**
- * Adds the servers' newer configurations to the tree before any coordinator serves it. The lost coordinators
- * may have committed configurations that this one lacks, and its manager would reuse their epochs. A tree
- * without a cluster is not changed.
+ * Writes the data servers' newer chain configurations into the surviving coordinator's znodes, before it
+ * starts again. The lost coordinators may have committed configurations that this one lacks. Without them,
+ * the chain manager would use their epoch numbers a second time. If the znodes describe no cluster, nothing
+ * is changed.
  */
 export async function reviseTree(tree: StoppedTree, args: RecoverArguments): Promise<void> {
   const options = clusterOptionsFromJson(tree.read(PATHS.cluster) ?? '')

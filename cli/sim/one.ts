@@ -45,8 +45,8 @@ export async function simulateOne(seed: number, choice: SimChoice): Promise<void
 }
 
 /**
- * Returns the command that repeats this run. If the faults were shrunk but not written to a file, the command
- * shrinks them again and writes the file.
+ * Returns the command line that repeats this simulation run. If its list of faults was reduced to a minimal
+ * one (shrunk) but not saved, the command shrinks the list again and saves it.
  */
 export function againCommand(
   seed: number,
@@ -73,7 +73,7 @@ function describe(result: SimulationResult, seconds: number): void {
   if (failure !== null) say(`\n${whatFailed(failure)}`)
 }
 
-/** The faults that happened, at their times in the trace. */
+/** Formats the faults that the simulation injected, each with its time as the trace shows it. */
 export function faultLines({
   plan: { actions },
   faultsDone,

@@ -3,7 +3,10 @@ import { cutLongWords } from '../../sim/checker/explain/text.ts'
 import type { SimulationFailure } from '../../sim/result.ts'
 import type { SimulationOptions } from '../../sim/simulate.ts'
 
-/** Returns the command line that repeats a seed. If a plan file is given, the command uses its faults. */
+/**
+ * Returns the command line that repeats the simulation run with this seed. If a file with a list of faults (a
+ * plan) is given, the command uses those faults.
+ */
 export function repeatCommand(
   seed: number,
   options: Omit<SimulationOptions, 'seed' | 'trace'>,
@@ -22,8 +25,8 @@ export function repeatCommand(
 }
 
 /**
- * Returns the command that starts this program again. A build in another directory, such as a mutant, must be
- * started by its path.
+ * Returns the shell command that starts this program again. A build in another directory, such as one with a
+ * deliberate bug for mutation testing, must be started by its path.
  */
 export function thisProgram(script = 'catenary'): string {
   if (basename(script) !== 'main.js') return 'npx catenary'
@@ -34,7 +37,7 @@ export function thisProgram(script = 'catenary'): string {
 const shellWord = (text: string) =>
   /^[\w./:@%+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 
-/** The failure with its virtual time, and everything that helps to understand it. */
+/** Formats a simulation failure for the terminal: what failed, at which simulated time, and its details. */
 export function whatFailed({ kind, what, details, atSeconds }: Omit<SimulationFailure, 'verdict'>): string {
   const when = atSeconds === null ? '' : ` at ${atSeconds.toFixed(6)} s of virtual time`
   return cutLongWords(`${kind}${when}: ${what}${details === '' ? '' : `\n${details}`}`)

@@ -37,7 +37,8 @@ export const addCommand = command({
       for (const server of servers) {
         const wasDrained = await removeMarker(client, server)
         if (wasDrained) say(`${server} is no longer drained`)
-        // A server that was drained may be restarting at the moment, so wait for it.
+        // Refuse a server that is not registered. The exception is a server that was drained (removed from
+        // its chains) earlier: it may be restarting, so we can wait for it.
         if (!tree.servers.has(server) && !(wasDrained && wait)) unknown.push(server)
       }
       if (unknown.length > 0) {
@@ -59,7 +60,10 @@ export const addCommand = command({
   },
 })
 
-/** Describes what the server still waits for, or returns null if it waits for nothing. */
+/**
+ * Returns the reason why `catenary chain add` must still wait for this server, or null if the command is
+ * done.
+ */
 export function notYetMember(tree: ClusterTree, server: string): string | null {
   if (!tree.servers.has(server)) return `${server} is not registered: is it running?`
   const chains = chainsWith(tree, server)

@@ -60,7 +60,10 @@ export const drainCommand = command({
   },
 })
 
-/** Deletes a server's drain marker. Returns whether there was one. */
+/**
+ * Deletes the znode that tells the chain manager to remove this server from its chains (the drain marker).
+ * Returns whether it existed.
+ */
 export const removeMarker = async (client: CoordinatorClient, server: string): Promise<boolean> =>
   (await unlessAbsent(client.delete(drainPath(server)))) !== null
 

@@ -51,7 +51,10 @@ export const moveHeadCommand = command({
   },
 })
 
-/** Describes the progress of the order, or returns null if it has ended. */
+/**
+ * Returns a progress message while the request to make `to` the head is pending, or null once the chain
+ * manager has finished with it.
+ */
 function stillMoving(tree: ClusterTree, chain: string, to: string): string | null {
   if (!tree.orders.heads.has(asChainId(chain))) return null
   const { config } = chainNamed(tree, chain)

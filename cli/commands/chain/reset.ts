@@ -60,7 +60,10 @@ export const resetCommand = command({
   },
 })
 
-/** Waits until the manager has deleted the order, which it does whether it obeys or refuses. */
+/**
+ * Waits until the chain manager has handled the request to reset this chain. The manager deletes the
+ * request's znode, whether it carries out the reset or refuses it.
+ */
 async function untilTaken(client: CoordinatorClient, chain: string): Promise<void> {
   const path = resetPath(chain)
   interrupted().then(() => {
@@ -120,7 +123,10 @@ const roleText = (role: string, unreadable?: number) =>
     ? role
     : `${role === '' ? '' : `${role}; `}cannot read ${unreadable}, which would be empty`
 
-/** Computes what the manager will do, by the manager's own rules. */
+/**
+ * Predicts the result of resetting a chain, by running the chain manager's own code on a copy of the
+ * cluster's state.
+ */
 export function foresee(tree: ClusterTree, { chain, config, dataVersion }: ChainZnode, order: ResetOrder) {
   const index = tree.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }

@@ -1,4 +1,4 @@
-/** Commands that change the members of the ensemble. */
+/** Commands that change which coordinators form the ensemble (their Raft group). */
 import type { Reconfiguration } from '../../../client/coordinator/api.ts'
 import { configOf } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { command } from '../../command.ts'
@@ -59,7 +59,7 @@ export const replaceCoordinatorCommand = command({
 
 type ChangeArguments = EnsembleArguments & { readonly json: boolean }
 
-/** Changes the ensemble, waits until that is done, and shows the new members. */
+/** Changes the set of coordinators, waits until that is done, and prints the new set. */
 function changeEnsemble(args: ChangeArguments, change: Reconfiguration): Promise<void> {
   return withEnsemble(args, async (client) => {
     const { data } = await client.reconfig(change)

@@ -42,8 +42,9 @@ const ONE_ANSWERS = '3s'
 const rowsOf = (config: EnsembleConfig) => JSON.stringify(configJson(config).members)
 
 /**
- * Warns if the named coordinators form more than one ensemble. Coordinators that were started with empty
- * directories may form a second one. Data servers would refuse it, but other clients could connect to either.
+ * Warns if the coordinators on the command line belong to more than one ensemble (Raft group). That can
+ * happen if some were started with empty directories. Data servers would refuse the second ensemble, but
+ * other clients could connect to either.
  */
 async function warnOfOthers(
   args: Arguments,
@@ -64,7 +65,10 @@ async function warnOfOthers(
   )
 }
 
-/** Shows the named coordinators. Without a leader there is no list of all members. */
+/**
+ * Prints only the coordinators that the command line names. The full list of coordinators cannot be read
+ * while they have no leader.
+ */
 function showWithoutMajority(members: readonly SeenMember[], json: boolean): void {
   const rows = members.map(({ client, state }) => [client, state])
   if (json) sayJson({ majority: false, members })

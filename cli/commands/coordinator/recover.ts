@@ -100,7 +100,8 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   if (id === undefined || dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')
   refuseOptions(['overwrite'], 'does nothing beside --force-new-cluster')
-  // Read secrets and keys with our own permissions, because the coordinator's account may not be allowed to.
+  // If we run as root, act as the owner of the coordinator's directory, so that it can read the files that we
+  // write. We switch back to read secrets and keys, because that account may not be allowed to read them.
   let restoreRights = actAsOwnerOf(dataPath)
   const founded = await foundNewEnsemble({
     id,

@@ -117,7 +117,10 @@ export const runCoordinatorCommand = command({
 
 const INT32_MAX = 0x7fffffff
 
-/** @throws {UsageError} the limits contradict each other. */
+/**
+ * Reads the coordinator's limits and timeouts from the command line.
+ * @throws if they are out of range or contradict each other.
+ */
 function limitsOf(args: InferredOptionTypes<typeof options>): ListenerSettings {
   const whole = (name: keyof typeof args, min = 1, max = INT32_MAX) =>
     wholeWithin(Number(args[name]), `--${name}`, min, max)

@@ -46,8 +46,8 @@ export const createZnodeCommand = command({
     const { sequential, ephemeral, container } = args
     const more = {
       ...(args.ttl !== undefined && { ttlMs: toDuration(args.ttl, '--ttl') }),
-      // By default, only the cluster's own znodes get the ACL of its secret. Other znodes are open to
-      // everybody.
+      // Choose the access list (ACL). Without `--acl`, a znode below Catenary's own path is protected by the
+      // cluster's secret, and any other znode is open to everybody.
       ...(args.acl !== undefined ? { acl: toAcl(args.acl) } : isInTree(path) ? {} : { acl: EVERYBODY }),
     }
     return withEnsemble({ ...args, endless: ephemeral }, async (client) => {
@@ -121,7 +121,7 @@ export const deleteZnodeCommand = command({
     return withEnsemble(args, async (client) => {
       const below: string[] = []
       if (args.recursive) for await (const found of descendants(client, path)) below.push(found)
-      // Another client may delete a znode first.
+      // Delete children before their parents. Ignore a znode that another client has deleted meanwhile.
       for (const found of below.reverse()) await unlessAbsent(client.delete(found))
       const count = below.length
       await client.delete(path, version)

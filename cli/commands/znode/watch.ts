@@ -72,7 +72,7 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
   const stopListening = client.onState((state) => {
     note(`${new Date().toISOString()}  coordinators: ${state}`)
     if (state === 'expired') isNew = true
-    // A new session has no watches.
+    // The old session has expired, and its watches with it. Set the watch again in the new session.
     if (state === 'connected' && isNew) {
       isNew = false
       set().catch(() => {
