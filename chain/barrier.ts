@@ -12,7 +12,10 @@ import type { Outbox } from './events.ts'
 import { answerQuery, beginQuery } from './read-path.ts'
 import { isHead, isLeaseValid, isTail, type Replica, selfMember } from './state.ts'
 
-/** Whether the waiting reads need a barrier instead of a version query. */
+/**
+ * Whether the waiting reads need a barrier instead of a version query. A barrier is a message that passes
+ * every member of the chain. It is slower, but is safe without a lease.
+ */
 export const needsBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
 
 /** Sends one barrier to the head for all waiting reads. */
@@ -50,8 +53,8 @@ export function onBarrier(
  */
 function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Outbox): void {
   if (replica.config === null || selfMember(replica) === null) return
-  // Queue the barrier unless this is a serving tail. A new tail replies after its handoff (see
-  // `answerHeldBarriers`).
+  // Only a tail that already serves clients answers a barrier at once. Other members queue it and pass it on.
+  // A new tail queues it until it has caught up with its predecessor (see `answerHeldBarriers`).
   if (!isTail(replica) || !replica.serving) {
     replica.barriers.set(origin, query)
     return

@@ -42,8 +42,8 @@ function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
     if (replica.serving) leaveChain(replica, 'was overtaken as the head', out)
-    // A leaving member does not report `failed`, because the manager would then remove it while clients may
-    // still cache its keys.
+    // Report `failed`, so that the manager removes this replica. Do not do so if it is already leaving: the
+    // manager would remove it at once, while clients may still answer reads from keys that it let them cache.
     if (!member.leaving) replica.reportState = 'failed'
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)
@@ -57,9 +57,10 @@ function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
 }
 
 /**
- * Starts serving from the replica's own disk, without a handoff. This is safe only if no other replica can
- * have committed an entry that it lacks. So it must be a member of the first configuration, the last serving
- * member after a restart, or an operator's choice.
+ * Starts serving with the data on the replica's own disk, without first catching up with a predecessor. This
+ * is safe only if no other replica can have committed an entry that this one lacks. That holds in three
+ * cases: it is a member of the chain's first configuration, it was the last serving member before a restart,
+ * or an operator has chosen it.
  */
 function beginServing(replica: Replica, out: Outbox): void {
   const { config } = replica
@@ -80,10 +81,12 @@ function beginServing(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Handles a replica that serves, but that the new configuration does not mark as serving yet. Its report of
- * the handoff was for an older epoch, and is ignored (trap 14), so it reports again. But if its predecessor
- * has changed or restarted, the predecessor may have lost entries. Then the replica stops serving until a new
- * handoff.
+ * Handles a new member that already serves, although the new configuration does not list it as serving yet.
+ * The replica has told the manager that it caught up, but the manager ignores a report from an older epoch
+ * (docs/PROTOCOL.md, trap 14). So the replica reports again.
+ *
+ * If its predecessor has changed or restarted, that predecessor may have lost entries. Then the replica stops
+ * serving until it has caught up with the predecessor again.
  */
 function awaitMark(replica: Replica, before: ChainConfig | null, out: Outbox): void {
   const source = sourceOf(replica)
@@ -106,8 +109,9 @@ function leaveChain(replica: Replica, reason: string, out: Outbox): void {
 }
 
 /**
- * Updates the links for a new configuration. A link is kept if the neighbour and its incarnation are the
- * same. A replica that does not serve yet repeats the handshake in every epoch.
+ * Updates the links to the neighbours for a new configuration. A link is kept if the neighbour is the same
+ * server with the same incarnation, so it has not restarted. A replica that does not serve yet repeats the
+ * handshake in every epoch.
  */
 function updateLinks(replica: Replica, out: Outbox): void {
   const source = sourceOf(replica)
@@ -125,8 +129,9 @@ function updateLinks(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Marks a neighbour as suspect if its link has been silent for `stallMs`, although both servers may be alive
- * (traps 15, 16). The manager decides what to do.
+ * Marks a neighbour as suspect if nothing has arrived from it for `stallMs`. This finds a broken link or a
+ * very slow server, even when both servers look alive to the coordinators (docs/PROTOCOL.md, traps 15, 16).
+ * The manager decides what to do.
  */
 export function suspectNeighbours(replica: Replica): void {
   const { upstream, downstream, limits, nowMs } = replica
@@ -167,8 +172,9 @@ function retire(replica: Replica, reason: string, out: Outbox): void {
 }
 
 /**
- * Begins a new incarnation. The replica leaves the chain and must join again, even if the other members have
- * noticed no failure (trap 9).
+ * Begins a new incarnation: a new run of this server, with a new coordinator session. The replica leaves the
+ * chain and must join again, even if the change was too fast for the other members to notice
+ * (docs/PROTOCOL.md, trap 9).
  */
 export function onIncarnation(replica: Replica, incarnation: Incarnation, out: Outbox): void {
   if (replica.storageFailed || incarnation <= replica.incarnation) return

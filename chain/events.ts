@@ -44,9 +44,9 @@ export interface Unreadable {
 /** All events that a replica handles. */
 export type ReplicaEvent =
   /**
-   * Sets the replica's clocks. It comes after a batch of events has arrived, and before any of them is
-   * handled. So a lease that is valid at this time covers the reads of the batch, however long the process is
-   * paused afterwards.
+   * Sets the replica's clocks. The server sends it after a batch of events has arrived, and before any of
+   * them is handled. If the lease is valid at this time, it was valid at a moment after each read of the
+   * batch began. That is enough to answer those reads, even if the process is paused afterwards.
    */
   | { readonly type: 'clock'; readonly nowMs: Millis; readonly wallMs: Millis }
   /**
@@ -73,8 +73,8 @@ export type ReplicaEvent =
       /** Set if the client requests a delegation, so that it may cache the value of the read's only key. */
       readonly holder?: Holder
       /**
-       * The head's wall clock when it checked this read's expired keys (`expiry/`). Keys that expire later
-       * may be returned.
+       * Set when a read is repeated after the head has checked its expired keys (`expiry/`): the head's wall
+       * clock at that check. The read may return keys that expire after this time.
        */
       readonly verdictAtWallMs?: Millis | undefined
     }
@@ -91,8 +91,8 @@ export type ReplicaEvent =
       /** Whether the tail has reported its commit point after the read began. Default: false. */
       readonly isAsked?: boolean
       /**
-       * For slots that are moving away: whether the target chain has confirmed that it has not written them
-       * yet (`slots/slot-reads.ts`).
+       * Matters only for keys that are moving to another chain: whether that chain has confirmed that it has
+       * not written them yet. Only then is the copy here still current (`slots/slot-reads.ts`).
        */
       readonly isConfirmed: boolean
       readonly verdictAtWallMs?: Millis | undefined
@@ -102,9 +102,11 @@ export type ReplicaEvent =
   /** A client watches for changes (see `changefeed/`). */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
   /**
-   * The log is durable up to this position. `rewrites` is the number of `truncate` and `reset` records up to
-   * there, since the process started. It identifies outdated events: a truncated entry may be appended again,
-   * and an earlier sync does not cover the second copy.
+   * The write-ahead log is on the disk up to this position.
+   *
+   * `rewrites` counts the `truncate` and `reset` records up to there, since the process started. The replica
+   * uses it to ignore outdated events. For example, entry 8 is truncated and then appended again. A sync from
+   * before the truncation also reports 8, but does not cover the new copy.
    */
   | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
   /** The store has flushed everything that it held when `flushStore` was called. */
@@ -112,7 +114,7 @@ export type ReplicaEvent =
   | { readonly type: 'config'; readonly config: ChainConfig }
   /** The server's lease now ends at this time, or is 0 if there is no lease (ARCHITECTURE §5). */
   | { readonly type: 'lease'; readonly untilMs: Millis }
-  /** The coordinator session has expired, which ends this incarnation. */
+  /** The server's session with the coordinators has expired. The replica must stop serving. */
   | { readonly type: 'session-lost' }
   /** A new coordinator session has begun a new incarnation. The replica must join the chain again. */
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
@@ -176,8 +178,8 @@ export type Answerable = ClientRead & {
    */
   readonly isAsked?: boolean
   /**
-   * For slots that are moving away: whether the target chain has confirmed that it has not written them yet
-   * (`slots/slot-reads.ts`).
+   * Matters only for keys that are moving to another chain: whether that chain has confirmed that it has not
+   * written them yet. Only then is the copy here still current (`slots/slot-reads.ts`).
    */
   readonly isConfirmed?: boolean
 }
@@ -205,8 +207,8 @@ export type LogRecord =
   /** This replica is a serving member since this epoch. */
   | { readonly type: 'member'; readonly epoch: Epoch }
   /**
-   * A record of another replication protocol, in that protocol's own encoding. Such records have consecutive
-   * seqs.
+   * A record of a replication protocol other than the chain, such as Raft. Only that protocol can decode
+   * `payload`. These records are numbered consecutively in `to.seq`.
    */
   | { readonly type: 'encoded'; readonly to: Position; readonly payload: Uint8Array }
 
@@ -236,12 +238,15 @@ export interface Outbox {
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /**
-   * Hands a request to the scheduler, because one event may release thousands of waiting requests. The
-   * request comes back as `event` when its client is served next, in the order of these calls and before that
-   * client's newer requests. If absent, the core handles the request at once.
+   * Asks the server's scheduler to continue a request later. One event may release thousands of waiting
+   * requests, and handling all at once would block the server.
+   *
+   * The request comes back as `event` when its client has its next turn. Deferred requests keep their order,
+   * and run before that client's newer requests. If this method is absent, the core handles the request at
+   * once.
    */
   defer?(event: DeferredEvent): void
-  /** Asks a client to return a delegation. Absent if clients get no delegations. */
+  /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache keys. */
   recall?(holder: Holder, key: Key): void
   /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean

@@ -82,7 +82,7 @@ export function createReplica(options: ReplicaOptions): Replica {
 }
 
 const HOOKS: Hooks<Replica, HeadContext> = {
-  // Writes.
+  // Hooks of the write path.
 
   admitWrite(replica, write, out) {
     const { identity } = write
@@ -127,7 +127,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     }
   },
 
-  // The log.
+  // Hooks for changes of the log.
 
   onEntry(replica, entry, out) {
     noteParts(replica, entry)
@@ -150,7 +150,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     noteDirtyParts(replica)
   },
 
-  // Reads.
+  // Hooks of the read path.
 
   admitRead(replica, read, out) {
     if (read.options.consistency.type === 'strong') return true
@@ -186,7 +186,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     if (!replica.serving) abandonChanges(replica, reason, out)
   },
 
-  // Events.
+  // Hooks for events and messages.
 
   onEvent(replica, event, out) {
     switch (event.type) {
@@ -257,7 +257,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     sendReport(replica, out)
   },
 
-  // Configurations.
+  // Hooks for changes of the chain's configuration.
 
   isOvertaken,
 

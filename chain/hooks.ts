@@ -60,7 +60,8 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
   /** Called at every replica when an entry has been appended to its log. */
   onEntry(replica: Replica, entry: Entry, out: Outbox): void
   /**
-   * Returns the highest seq that this replica may report as durable. No later entry can commit. Without
+   * Returns the highest seq that this replica may report as durable. An extension uses this to keep later
+   * entries from committing, for example while a client still caches a key that they write. Without
    * extensions, there is no bound.
    */
   durableBound(replica: Replica): Seq
@@ -74,7 +75,10 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
   onLogReplaced(replica: Replica): void
 
   // Reads.
-  /** Decides whether the core handles a read, as a strong read. */
+  /**
+   * Returns true if the core is to handle this read as a strong read. Returns false if an extension has taken
+   * it over, for example because it is an eventual read.
+   */
   admitRead(replica: Replica, read: ClientRead, out: Outbox): boolean
   /**
    * Decides whether the clean store may be read now. @returns the commit point, as the version that clients
@@ -110,8 +114,8 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
 
   // Configurations.
   /**
-   * Whether the new configuration gives this replica a predecessor whose log may lack its entries
-   * (`leaving/`). Without extensions, false.
+   * Whether this replica was the head, and was replaced while it still had uncommitted entries. The new head
+   * may lack those entries (see `leaving/`). Without extensions, false.
    */
   isOvertaken(replica: Replica, previous: Previous): boolean
   /** Called when the replica has its new role, before it links to its neighbours. */

@@ -7,7 +7,8 @@ export interface ChainLimits {
   /** Most bytes of all values in one multi-get. */
   readonly readBytesMax: number
   /**
-   * Most bytes of the keys that one command names (see `countedKeyBytes`), and of the keys that it changes.
+   * Limit on the total size of the keys in one command (see `countedKeyBytes`). The same limit applies to the
+   * keys that the command changes.
    */
   readonly commandKeyBytesMax: number
   /** Most keys that one entry may change. */
@@ -32,16 +33,16 @@ export interface ChainLimits {
   /** A changefeed request gets an empty reply after this long without a change. */
   readonly changesWaitMsMax: number
   /**
-   * Most bytes of committed entries kept in memory, for successors, joiners and watchers that are a little
-   * behind.
+   * Most bytes of committed entries that stay in memory. A successor, a joining replica or a changefeed
+   * client that is a little behind can catch up from them.
    */
   readonly retainedBytesMax: number
   /**
-   * During a slot move, the head keeps this many more bytes of entries that the target chain has not copied
-   * yet.
+   * While slots move to another chain, the head keeps up to this many extra bytes of entries in memory,
+   * because the other chain has not copied them yet.
    */
   readonly uncopiedBytesMax: number
-  /** An `append` ends with the entry at which it reaches this size. */
+  /** Size limit of one `append` message. The entry that reaches the limit is still included. */
   readonly appendBytesMax: number
   /**
    * Most unconfirmed bytes of entries in flight to a successor. Snapshot pages have a separate limit of the
@@ -74,8 +75,8 @@ export interface ChainLimits {
   /** Most client sessions of one chain. */
   readonly sessionsMax: number
   /**
-   * Most write results kept for one client session until the client confirms them. Further writes of the
-   * session are refused with OVERLOADED.
+   * Most write results that are stored for one client session. A result answers retries, so it is kept until
+   * the client confirms that it has arrived. At the limit, the session's writes are refused with OVERLOADED.
    */
   readonly sessionResultsMax: number
   readonly sessionResultBytesMax: number

@@ -97,7 +97,8 @@ export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbo
   if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
   heardOf(replica, downstream, message)
   downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
-  // At the tail, the ack comes from a joiner, which only repeats the tail's own commit point.
+  // The tail's downstream neighbour is a joining replica. Its ack only repeats the commit point that the tail
+  // sent, so the tail learns nothing from it.
   if (!isTail(replica)) learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
 }
 
@@ -127,8 +128,9 @@ export function heardOf(replica: Replica, downstream: DownstreamLink, message: A
 // The handshake.
 
 /**
- * If the chain has more entries than this, an empty joiner gets a snapshot even if all entries are still in
- * memory. Entries are sent at full speed, but a snapshot is throttled in favour of clients.
+ * A new, empty replica can get the data as a replay of all entries, or as a snapshot. If the log has more
+ * entries than this, it gets a snapshot, even if all entries are still in memory. A replay runs at full speed
+ * and would slow down clients, but a snapshot is throttled.
  */
 const REPLAYED_ENTRIES_MAX = 50_000
 
@@ -192,9 +194,12 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
 }
 
 /**
- * Returns the newest position that both logs are known to share: the requester's last entry if this log has
- * it, and otherwise the requester's commit point. Returns null if the requester needs a snapshot, because it
- * is too far behind, is ahead of this replica (trap 8), or has different entries.
+ * Returns the position from which to send entries to a new successor: the newest one that both logs are known
+ * to share. That is the successor's last entry if this log has it, and otherwise the successor's commit
+ * point.
+ *
+ * Returns null if the successor needs a snapshot. It does if it is too far behind, has different entries, or
+ * is ahead of this replica (docs/PROTOCOL.md, trap 8).
  */
 function commonPosition(replica: Replica, message: LinkRequest): Position | null {
   if (replica.log.has(message.last)) return message.last
@@ -206,9 +211,10 @@ function commonPosition(replica: Replica, message: LinkRequest): Position | null
 const GATHER_MS = 25
 
 /**
- * Whether to delay entries for a joiner, so that more of them share one message. No write waits for a joiner
- * that is receiving a snapshot, and each message costs both servers an iteration and the joiner a sync.
- * Entries are not delayed if the joiner lags behind, or if no clients use this replica.
+ * Whether to delay entries for a joining replica that is receiving a snapshot, so that more entries share one
+ * message. Each message costs CPU time on both servers, and a disk sync at the joiner. The delay is harmless,
+ * because no write waits for a joiner. Entries are not delayed if the joiner lags behind, or if no clients
+ * use this replica.
  */
 const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
   snapshot?.isBusy === true && nowMs < Math.min(snapshot.pausedUntil, snapshot.gathersUntil)

@@ -42,7 +42,9 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
     return relinkUpstream(replica, out)
   }
   upstream.told = true
-  // Ack heartbeats. Do not ack a bare durability update, because the commit that it leads to is acked anyway.
+  // An append without entries is a heartbeat, or only reports that more of the log is durable upstream. Ack
+  // the heartbeats. The other kind needs no ack of its own, because it leads to a commit, which is acked
+  // anyway.
   if (message.entries.length === 0 && replica.nowMs - upstream.ackedAt >= replica.limits.heartbeatMs / 2)
     upstream.ackWanted = true
   for (const entry of message.entries) {
@@ -82,8 +84,9 @@ export function advance(replica: Replica, out: Outbox): void {
 }
 
 /**
- * After this many received entries, an ack is sent even if nothing has committed. Unconfirmed entries count
- * against the link's limit, and could block another chain that this commit depends on.
+ * After this many received entries, an ack is sent even if nothing has committed. All chains between two
+ * servers share one limit on unacknowledged bytes. Without this ack, one chain could use up the limit and
+ * block another chain that its own commit depends on.
  */
 const ACK_EVERY = 256
 
@@ -147,7 +150,8 @@ export function requestLink(replica: Replica, out: Outbox): void {
   const { upstream, config, log, incoming } = replica
   if (upstream === null || config === null || hasGivenUp(replica, upstream.server)) return
   upstream.requestedAt = replica.nowMs
-  // After the last snapshot page only entries are missing, and any predecessor can send those.
+  // Whether this replica has all keys: it receives no snapshot, or the last page has arrived. Then only
+  // entries are missing, and any predecessor can send those.
   const whole = incoming === null || incoming.upTo !== null
   const resumable = incoming?.from === upstream.server && incoming.incarnation === upstream.incarnation
   out.send(upstream.server, {
@@ -186,8 +190,8 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
 }
 
 /**
- * Whether `transfer` is the snapshot that is being received. Its number is unique only within one incarnation
- * of the sender.
+ * Whether the sender continues the snapshot that this replica has already received in part. The number
+ * `transfer` alone does not prove that, because the sender starts counting again when it restarts.
  */
 const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
   incoming?.transfer === transfer &&
@@ -195,8 +199,9 @@ const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
   incoming.incarnation === upstream.incarnation
 
 /**
- * Drops the dirty entries that the predecessor does not have. The invariant checks that no clean entry is
- * dropped, and that a serving replica drops nothing (traps 6, 7).
+ * Drops the dirty entries that the new predecessor does not have, because their seqs may be given to other
+ * writes (docs/PROTOCOL.md, traps 6, 7). It asserts that no clean entry is dropped, and that a serving
+ * replica drops nothing.
  */
 function dropAbove(replica: Replica, { from }: LinkAccept, out: Outbox): void {
   const { log } = replica
@@ -235,8 +240,8 @@ export function onSnapshotPage(replica: Replica, from: ServerId, message: Snapsh
 function holdsTarget(replica: Replica): boolean {
   const { upstream } = replica
   if (upstream === null || upstream.target === null || replica.incoming !== null) return false
-  // A failed tail may have committed every entry that was durable upstream. So a new tail must not serve
-  // before an append has told it that position.
+  // An old tail that has failed may have committed every entry that was durable at all upstream members. So a
+  // new tail must not serve before it knows how far that is. The first `append` tells it.
   // Rule: heir-not-told
   if (!upstream.told) return false
   // Rule: no-handoff
@@ -257,8 +262,8 @@ function caughtUp(replica: Replica, out: Outbox): void {
     replica.reportState = 'synced'
     out.note(`has caught up with ${upstream.server} at seq ${replica.log.last}, epoch ${config.epoch}`)
   } else if (!replica.serving && upstream.handsOff && selfMember(replica)?.leaving === false) {
-    // A leaving replica is excluded above: it has already reported that it left, and must not start to serve
-    // after that.
+    // The condition above excludes a replica that is leaving. It may already have told the manager that it
+    // has left, so it must not start to serve.
     replica.serving = true
     replica.reportState = 'serving'
     out.persist({ type: 'member', epoch: config.epoch })

@@ -27,7 +27,10 @@ export const versionedOf = ({ version, write }: DirtyVersion): Versioned | null 
   write.value === null ? null : { value: write.value, version, expiresAtWallMs: write.expiresAtWallMs }
 
 const EMPTY: Position = { epoch: NO_EPOCH, seq: NO_SEQ }
-/** Replaces a dropped entry in the array, so that its values can be freed. */
+/**
+ * A placeholder that replaces a dropped entry in the array of entries, so that the garbage collector can free
+ * the entry's values.
+ */
 const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
 
 /**
@@ -36,7 +39,10 @@ const GONE = emptyEntry(NO_EPOCH, NO_SEQ)
  * key lazily, because many entries commit before any lookup.
  */
 export class Log {
-  /** The oldest entries, all clean, packed in groups of `KEPT_TOGETHER`. */
+  /**
+   * The oldest entries, which are all clean. To save memory, they are encoded as bytes in groups of
+   * `KEPT_TOGETHER`.
+   */
   #kept: KeptEntries[] = []
   /**
    * The newer entries. `#entries[#skip + i]` has seq `#front.seq + 1 + i`. The first `#skip` elements are

@@ -209,8 +209,8 @@ export function onClearedRead(replica: Replica, read: ClearedRead, out: Outbox):
 }
 
 /**
- * Whether a deferred read may still be answered. After a change of epoch it starts again, because the store
- * may have been replaced.
+ * Whether a read that has waited in the scheduler may still be answered from the store. If the epoch has
+ * changed meanwhile, the read must start again, because the store may have been replaced.
  */
 export const isStillCleared = (replica: Replica, { epoch }: ClearedRead): boolean =>
   replica.serving && replica.config?.epoch === epoch
@@ -229,7 +229,10 @@ export function repeatQuery(replica: Replica): void {
   if (query !== null && nowMs - query.askedAt >= limits.retryMs) takeBackQuery(replica)
 }
 
-/** Cancels the query and the barriers of an older epoch, whose replies are no longer valid (trap 4). */
+/**
+ * Cancels the version query and the barriers of an older epoch. The chain may have another tail now, so their
+ * replies are no longer valid (docs/PROTOCOL.md, trap 4).
+ */
 export function forgetQuery(replica: Replica): void {
   takeBackQuery(replica)
   replica.barriers.clear()

@@ -45,15 +45,18 @@ interface UpstreamLink {
    */
   target: Seq | null
   /**
-   * Whether the predecessor serves. If so, a new member starts to serve when it reaches `target` (the
-   * handoff).
+   * Whether the predecessor already serves clients. If so, a new member starts to serve as soon as it has the
+   * predecessor's entries up to `target` on its disk. That step is called the handoff.
    */
   handsOff: boolean
   /**
    * Whether an append has arrived since the handshake, so that the predecessor's `upstreamDurable` is known.
    */
   told: boolean
-  /** `sentAt` of the newest append, which every ack echoes; -1 before the first append. */
+  /**
+   * The predecessor's timestamp in its newest append, or -1 before the first append. Every ack sends it back,
+   * so that the predecessor can measure the round-trip time.
+   */
   echo: Millis
   ackedCommit: Seq
   ackedReceived: Seq
@@ -79,7 +82,10 @@ export interface DownstreamLink {
   unconfirmed: { readonly last: Seq; readonly bytes: number }[]
   unconfirmedBytes: number
   commit: Seq
-  /** The `upstreamDurable` of the last append. `toldCommit` is its `commit`. */
+  /**
+   * The durable seq that the last append has reported to the successor. `toldCommit` is the commit point that
+   * it has reported.
+   */
   toldDurable: Seq
   toldCommit: Seq
   sentAt: Millis
@@ -161,7 +167,10 @@ export interface Replica extends Extensions {
    * version query.
    */
   barrierNext: boolean
-  /** The barriers that wait to be passed on: for each originating replica, the id of its newest barrier. */
+  /**
+   * The barriers that must still be sent to the successor. A barrier is the message with which a replica
+   * without a lease checks its reads. The map has the id of the newest barrier of each such replica.
+   */
   readonly barriers: Map<ServerId, number>
 
   // Links.
@@ -185,12 +194,15 @@ export interface Replica extends Extensions {
    * Whether this replica is in service, so that it may answer clients. `beginServing` and `caughtUp` set it.
    */
   serving: boolean
-  /** False after the coordinator session has expired or the disk has failed, until the next incarnation. */
+  /**
+   * False after the coordinator session has expired or the disk has failed. It becomes true again with the
+   * next incarnation, when the server has a new session.
+   */
   alive: boolean
   storageFailed: boolean
   /**
-   * Whether this is a former head whose log may differ from the new head's (`leaving/`). It then neither
-   * serves nor links.
+   * Whether this replica was replaced as the head while it had uncommitted entries, so that its log may
+   * differ from the new head's (see `leaving/`). It then serves no clients and connects to no neighbour.
    */
   isOvertaken: boolean
   /** The state that this replica reports to the manager. `lastReport` is the last report that it has sent. */
@@ -303,8 +315,9 @@ export const isTail = (replica: Replica): boolean =>
   selfMember(replica) !== null && replica.config?.members.at(-1)?.server === replica.self
 
 /**
- * Returns the server that sends entries to this replica: the predecessor, or the tail for a joiner. The head
- * has none. Neither has an overtaken head, whose log must stay unchanged.
+ * Returns the server that sends entries to this replica: the predecessor, or the tail if this replica is
+ * joining. Returns null for the head. It also returns null for a former head that was replaced while it had
+ * uncommitted entries, because its log must stay unchanged.
  */
 export function sourceOf(replica: Replica): Joiner | null {
   if (replica.config === null || replica.isOvertaken) return null
@@ -321,8 +334,8 @@ export function targetOf(replica: Replica): Joiner | null {
 }
 
 /**
- * Returns the last seq that this replica reports as durable. An extension may hold it below what is on the
- * disk.
+ * Returns the last seq that this replica reports as durable. This may be less than what is on the disk,
+ * because an extension can hold entries back, for example while a client still caches a key that they write.
  */
 export const durableOf = (replica: Replica): Seq =>
   replica.incoming === null

@@ -44,7 +44,10 @@ import { forgetUnreadable, noteUnreadable } from './recovery/unreadable.ts'
 import { isListed, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
-/** Applies one event. Same state and event, same effects. Changes `replica` and `out`, nothing else. */
+/**
+ * Handles one event. It is deterministic: the same state and event always give the same effects. It changes
+ * only `replica` and `out`.
+ */
 export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
   switch (event.type) {
     case 'write':
@@ -159,9 +162,12 @@ function onTick(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Checks the epoch of a message, and returns whether to handle the message (EpochFence, trap 3). A message of
- * an older epoch is dropped, and its sender gets the newer configuration. A message of a newer epoch is
- * dropped too, and this replica requests that configuration. The sender repeats the dropped content later.
+ * Checks the epoch of a message, and returns whether to handle the message. This keeps a replaced head from
+ * committing writes (invariant EpochFence; docs/PROTOCOL.md, trap 3).
+ *
+ * A message of an older epoch is dropped, and its sender gets the newer configuration. A message of a newer
+ * epoch is dropped too, and this replica requests that configuration. The sender repeats the dropped content
+ * later.
  */
 export function passesFence(
   config: ChainConfig | null,
@@ -189,8 +195,9 @@ export function passesFence(
 }
 
 /**
- * Resends at once what a neighbour has dropped while the two were in different epochs. Most links survive a
- * change of epoch without a handshake. So clients would otherwise wait for the next heartbeat or retry.
+ * Resends at once the messages that a neighbour has dropped while the two replicas were in different epochs.
+ * Nothing else would resend them soon, because most links survive a change of epoch without a new handshake.
+ * Clients would then wait for the next heartbeat or retry.
  */
 function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMessage, out: Outbox): void {
   if (type !== 'config' && type !== 'config-request') return
@@ -199,7 +206,8 @@ function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMe
   // This replica may have dropped messages too. A `config-request` in the same epoch makes the sender resend
   // them.
   if (type === 'config') out.send(from, { type: 'config-request', epoch })
-  // Force an empty append, which reveals the gap to the successor.
+  // Force an append even if there are no new entries. It names the last entry that was sent, so the successor
+  // notices that it has missed some.
   if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
   if (tailOf(config)?.server === from) takeBackQuery(replica)
   replica.hooks.onFenced(replica, from)

@@ -1,10 +1,10 @@
 import type { Seq } from '../../protocol/ids.ts'
 
-/** The throttle of one kind of background work. */
+/** Limits how fast the head runs one kind of background work, such as the deletion of expired keys. */
 export interface Pace {
-  /** Steps that it may still make before the next tick. */
+  /** How many more steps this kind of background work may run before the next timer tick. */
   stepsLeft: number
-  /** Whether its last step has left work undone. */
+  /** Whether the last step of this kind of background work stopped before all work was done. */
   isBehind: boolean
   /** The seqs of this work's entries that have not committed yet, oldest first. */
   readonly uncommitted: Seq[]

@@ -26,7 +26,10 @@ const STEPS = [
 ] as const satisfies readonly (readonly [keyof Background, Step])[]
 
 const STEPS_PER_TICK = 16
-/** Most uncommitted steps of one kind. It limits how many background entries can delay a client's request. */
+/**
+ * One kind of background work pauses while this many of its entries are uncommitted. A client's write commits
+ * only after all earlier entries, so more of them would delay it.
+ */
 const UNCOMMITTED_STEPS_MAX = 4
 
 /** Resets the number of steps that each kind of work may run. Called at each tick. */
@@ -38,7 +41,8 @@ export const hasBackgroundWork = ({ background }: Replica): boolean =>
   STEPS.some(([kind]) => background[kind].isBehind)
 
 /**
- * Runs the steps that are due. Called when an iteration ends, so the commit of one step triggers the next.
+ * At the head, runs one step of each kind of background work that is due. It is called at the end of each
+ * event loop iteration, so the next step can start as soon as an earlier one has committed.
  */
 export function workInBackground(replica: Replica, out: Outbox): void {
   if (!isHead(replica) || !replica.serving || endsItsWork(replica)) return
@@ -49,7 +53,8 @@ export function workInBackground(replica: Replica, out: Outbox): void {
     if (pace.stepsLeft === 0) continue
     while ((pace.uncommitted[0] ?? Infinity) <= log.commit.seq) pace.uncommitted.shift()
     if (pace.uncommitted.length >= UNCOMMITTED_STEPS_MAX) continue
-    // Check the time only before the first step, or a backlog of the first kind would starve the other kinds.
+    // Ask whether the server has time only before the first step. Otherwise the first kind of work could use
+    // up the time in every iteration, and the other kinds would never run.
     if (!hasBegun && out.mayWork?.() === false) return
     hasBegun = true
     const before = log.last

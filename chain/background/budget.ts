@@ -1,6 +1,9 @@
 import type { ChainLimits } from '../limits.ts'
 
-/** Skipping a key costs about this fraction of deleting it. */
+/**
+ * In the budget of a background step, deleting a key counts as one item. A key that is only read counts as
+ * this fraction of an item.
+ */
 const SKIP_ITEMS = 1 / 4
 
 /**

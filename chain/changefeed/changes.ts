@@ -35,7 +35,9 @@ interface Changefeed {
   waiting: WaitingChanges[]
   /** The commit point up to which all waiting requests have been checked. */
   shownUpTo: Seq
-  /** Number of entries that changefeed requests have scanned in this iteration. */
+  /**
+   * How many log entries all changefeed requests together have scanned in the current event loop iteration.
+   */
   lookedAt: number
 }
 
@@ -48,8 +50,9 @@ declare module '../state.ts' {
 export const newChangefeed = (): Changefeed => ({ waiting: [], shownUpTo: NO_SEQ, lookedAt: 0 })
 
 /**
- * Most entries that one request scans at a time, if no other requests wait. Most of them may be for other
- * keys.
+ * Most log entries that one changefeed request scans for one reply. If several requests wait, they share this
+ * number. The limit on the reply's size is not enough, because most entries may be for keys that the client
+ * does not watch.
  */
 const LOOKED_AT_MAX = 8192
 /** One request may scan this many entries, however many other requests wait. */
@@ -59,7 +62,10 @@ const LOOKED_AT_MIN = 1024
  * sends a thousand requests at once would block the server.
  */
 const LOOKED_AT_IN_ITERATION = 2048
-/** For these limits, every this many writes of an entry count as one more entry. */
+/**
+ * Large entries count more against the scan limits above: an entry counts as one, plus one for every 8 writes
+ * in it.
+ */
 const WRITES_PER_ENTRY = 8
 
 export function onChanges(
@@ -83,8 +89,8 @@ function begin(
   { prefix, lastMove }: ChangesCommand,
   out: Outbox,
 ): void {
-  // Check the client's map as for a scan. A new watch must know all chains that own slots, or it would miss
-  // changes.
+  // Check that the client knows this chain's latest slot move, with the same check as for a scan. A client
+  // with an outdated map may not watch all chains that own keys, and would miss changes.
   const start = { type: 'scan', prefix, after: null, limit: 1 } as const
   const command = lastMove === undefined ? start : { ...start, lastMove }
   if (refusedForSlots(replica, { request, command, options: STRONG_READ }, out)) return
@@ -92,8 +98,8 @@ function begin(
 }
 
 /**
- * Replies with a page. It converts the position to a version, because clients count in versions and not in
- * seqs.
+ * Sends a page of changes to the client. The position to continue from is converted from a seq to a version,
+ * because clients see only versions. The two can differ after a slot move.
  */
 const reply = (replica: Replica, request: RequestId, result: ChangesResult, out: Outbox): void =>
   out.reply(request, { ...result, next: versionedPosition(replica, result.next) })
@@ -134,10 +140,12 @@ function answer(replica: Replica, waiting: WaitingChanges, out: Outbox): boolean
 }
 
 /**
- * Whether the client's position is from before a restore or a reset of the chain. The client has seen only
- * committed entries, and every serving member has those. So a position beyond the last entry, or with another
- * epoch at the same seq, is from another log. A replica without a lease may have been removed from the chain,
- * so it lets a position beyond its last entry wait.
+ * Whether the client's position belongs to another log, because the chain was restored or reset since. A
+ * client sees only committed entries, and every serving member has all of those. So there are two signs of
+ * another log:
+ * - The position is beyond this replica's last entry. This counts only with a lease, because a replica
+ *   without one may have been removed from the chain and may just be behind.
+ * - The committed entry at that seq has another epoch.
  */
 const isOfOtherLog = (replica: Replica, after: Position): boolean => {
   const { log } = replica
@@ -157,7 +165,8 @@ const lost = ({ self, chain, log }: Replica, { seq }: Position): Failure => {
 }
 
 /**
- * Builds the next page from whole entries, so that a transaction is never split. A page ends at a slot move.
+ * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
+ * never split. It ends early at an entry that moves slots to or from another chain.
  */
 function pageAfter(replica: Replica, { after, command }: WaitingChanges): ChangesResult {
   const { log, limits, changefeed } = replica

@@ -3,7 +3,8 @@ import type { Write } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 
 /**
- * Returns the writes of one entry as watchers see them.
+ * Returns the writes of one entry as changefeed clients see them. A collection, such as a hash, is stored as
+ * a *root* under its own key and as separate *parts*, such as its fields.
  *
  * - A change of a collection appears as the changed parts, with the time to live of the collection's key. The
  *   root appears only if no part has changed, for example with a new time to live.
@@ -13,9 +14,15 @@ import { asMillis, type Key } from '../../protocol/ids.ts'
  */
 export function shownWrites(writes: readonly Write[]): readonly Write[] {
   if (!writes.some(({ key }) => isReserved(key))) return writes
-  /** The changed parts, by the key prefix of their collection's parts. */
+  /**
+   * The writes to parts of collections, such as fields of a hash. They are grouped by the key prefix that all
+   * parts of one collection share.
+   */
   const parts = new Map<Key, Write[]>()
-  /** For each deleted collection, by its key: the key prefix of its parts. */
+  /**
+   * Maps the key of each deleted collection to the prefix under which its parts, such as hash fields, are
+   * stored.
+   */
   const dead = new Map<Key, Key>()
   for (const write of writes) {
     const isTombstone = write.key.startsWith(TOMBSTONES)

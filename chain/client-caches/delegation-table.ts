@@ -1,6 +1,6 @@
 /**
- * Tracks which client has a delegation of which key, and which entries wait for it. `delegations.ts` has the
- * protocol.
+ * Tracks delegations. A delegation is a client's right to answer reads of one key from its cache. A log entry
+ * that writes the key must wait until the delegation has ended. `delegations.ts` has the protocol.
  */
 import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import type { Holder } from '../events.ts'
@@ -9,38 +9,49 @@ interface Held {
   readonly key: Key
   readonly client: string
   readonly call: number
-  /** The first entry that waits for this delegation, or `NO_SEQ` if there is none. */
+  /**
+   * The seq of the first write that cannot commit until this delegation (a client's right to cache the key)
+   * has ended. `NO_SEQ` if no write waits.
+   */
   awaitedBy: Seq
   /**
-   * When the delegation expires, once an entry waits for it. Until then it expires at its client's `untilMs`.
+   * The fixed time at which the delegation expires. It is used only once a write waits for the delegation.
+   * Before that, the delegation can be renewed, and expires at the client's `untilMs`.
    */
   endsAt: Millis
-  /** When the key expires, on the same clock. The delegation is never renewed beyond that. */
+  /**
+   * When the key's time to live ends, on the replica's monotonic clock. The client may never cache the key
+   * beyond that time.
+   */
   readonly keyEndsAt: Millis
 }
 
 interface Client {
   /**
-   * When the client's delegations expire. Each new delegation advances this time, and so renews the others.
+   * When this client's right to cache keys expires. All its delegations share this time, so granting a new
+   * one also renews the others.
    */
   untilMs: Millis
-  /** How many delegations the client was asked to return. */
+  /** How many recalls were sent to this client. A recall asks the client to stop caching a key. */
   recalls: number
   readonly keys: Set<Key>
 }
 
-/** The delegations of one replica. An expired delegation stays in the table until `expire` is called. */
+/**
+ * The delegations (rights of clients to cache a key) that one replica has granted. An expired delegation
+ * stays in the table until `expire` is called.
+ */
 export class Delegations {
   readonly #clients = new Map<string, Client>()
   /** All delegations by key, and then by client. */
   readonly #byKey = new Map<Key, Map<string, Held>>()
-  /** The delegations that entries wait for, in the order of those entries. */
+  /** The delegations that keep a write from committing, ordered by the seq of that write. */
   readonly #awaited = new Set<Held>()
-  /** The newest entry that has had to wait. */
+  /** The seq of the newest write that has had to wait until a client stopped caching its key. */
   #newestWaiting = NO_SEQ
   #waitingSince = asMillis(0)
   #count = 0
-  /** The total time during which entries have waited for delegations. */
+  /** The total time during which writes have waited until clients stopped caching their keys. */
   waitedMs = 0
 
   get count(): number {
@@ -51,14 +62,20 @@ export class Delegations {
     return [...this.#byKey.keys()]
   }
 
-  /** Marks every delegation as recalled. @returns all delegations. */
+  /**
+   * Counts one recall (a request to stop caching a key) for every delegation. @returns all delegations, so
+   * that the caller can send the recalls.
+   */
   askAll(): readonly (Holder & { readonly key: Key })[] {
     const all = [...this.#byKey.values()].flatMap((holders) => [...holders.values()])
     for (const { client } of all) this.#countRecall(client)
     return all
   }
 
-  /** The highest seq up to which no entry waits for a delegation. */
+  /**
+   * The highest seq that may commit as far as client caches are concerned. It is just below the first entry
+   * that writes a key which a client still caches.
+   */
   get freeUpTo(): Seq {
     // Rule: write-does-not-wait
     if (this.#awaited.size > 0) for (const { awaitedBy } of this.#awaited) return asSeq(awaitedBy - 1)
@@ -86,8 +103,9 @@ export class Delegations {
     this.#clients.set(client, owner)
     owner.keys.add(key)
     const holders = this.#byKey.get(key) ?? new Map<string, Held>()
-    // Keep the later time. The client may still use the older delegation, even if the wall clock has jumped
-    // forward since.
+    // If the client already had a delegation of this key, keep the later of the two end times. The wall clock
+    // may have jumped forward since, which makes the new time earlier. But the client may still rely on the
+    // old time.
     const keyEndsAt = asMillis(Math.max(keyUntilMs, old?.keyEndsAt ?? 0))
     holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
     this.#byKey.set(key, holders)
@@ -123,8 +141,9 @@ export class Delegations {
   }
 
   /**
-   * Handles a truncated log that continues at `seq` with other entries. The new entries may write the same
-   * keys, so they wait for the same delegations as the dropped entries did.
+   * Called when the log was truncated, and new entries replace those from `seq` on. The new entries may write
+   * the same keys as the dropped ones. So every delegation that blocked a dropped entry now blocks the entry
+   * at `seq`.
    */
   #replaceFrom(seq: Seq): void {
     for (const delegation of this.#awaited) if (delegation.awaitedBy > seq) delegation.awaitedBy = seq

@@ -23,7 +23,10 @@ declare module '../state.ts' {
   }
 }
 
-/** A shorter delegation is not granted, because it would not be worth its messages. */
+/**
+ * A client gets the right to cache a key only if that right lasts at least this long. A shorter one would not
+ * save enough reads to pay for its messages.
+ */
 const SHORTEST_MS = 50
 
 /**
@@ -45,11 +48,12 @@ export function delegate(
   const [key] = command.type === 'get' && command.keys.length === 1 ? command.keys : []
   if (key === undefined) return null
   const { delegations, limits, log, nowMs, leaseUntil } = replica
-  // Never delegate a dirty key, which is about to change. The tail gets here even for a dirty key.
+  // Never let a client cache a dirty key, because the key is about to change. The check is needed at the
+  // tail, which answers reads of dirty keys by itself.
   // Rule: dirty-key-delegated
   if (log.isDirty(key)) return null
   if (log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
-  if (touchesGiven(replica, command)) return null // another chain will write the key next
+  if (touchesGiven(replica, command)) return null // the key is moving to another chain
   const ms = Math.floor(Math.min(limits.delegationMs, leaseUntil - nowMs))
   const expires = found !== null && found.expiresAtWallMs !== 0
   const keyMs = expires ? Math.floor(found.expiresAtWallMs - replica.wallMs) : Infinity
@@ -58,18 +62,24 @@ export function delegate(
   return expires ? { ms, recalls, keyMs } : { ms, recalls }
 }
 
-/** Recalls all delegations of the keys that this new entry writes. */
+/**
+ * Asks every client that caches a key of this new entry to stop caching it. The entry commits only after
+ * that.
+ */
 export function recallFor(replica: Replica, { seq, writes }: Entry, out: Outbox): void {
   const { delegations, nowMs } = replica
   if (delegations.count === 0) return
-  // An entry that gives up slots recalls every delegation, because the target chain will write without
-  // knowing of them.
+  // If this entry hands slots over to another chain, recall every cached key. The other chain does not know
+  // which clients cache the keys, so its writes would not wait for them.
   const givesUpSlots = writes.some(({ key }) => key === GIVEN_KEY)
   for (const key of givesUpSlots ? delegations.keys : writes.map((write) => write.key))
     for (const holder of delegations.waitFor(key, seq, nowMs)) out.recall?.(holder, key)
 }
 
-/** Recalls all delegations, because this replica stops answering reads. */
+/**
+ * Asks all clients to stop caching the keys that they got from this replica, because it stops answering
+ * reads.
+ */
 export function recallAll({ delegations }: Replica, out: Outbox): void {
   for (const delegation of delegations.askAll()) out.recall?.(delegation, delegation.key)
 }

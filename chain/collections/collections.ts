@@ -1,6 +1,7 @@
 /**
- * The head writes a tombstone for each deleted collection, and deletes the collection's parts in the
- * background.
+ * Cleans up after a collection, such as a hash, is deleted. The head first writes only a *tombstone*, a
+ * record that names the deleted collection. It deletes the collection's parts (the fields of the hash) later,
+ * in the background.
  */
 
 import { isReserved } from '../../protocol/collections.ts'
@@ -16,10 +17,14 @@ import { deadKeys, type TombstoneCursor, tombstonesFor } from './tombstones.ts'
 
 interface Collections {
   /**
-   * Whether any entry in the log has had a part of a collection. While no parts exist, writes skip a lookup.
+   * Whether the log has ever had a write to an internal key, such as a field of a hash. While there are no
+   * collections, a write need not look up whether it replaces one.
    */
   hasLoggedParts: boolean
-  /** Where the deletion of parts continues, or null to start at the first tombstone. */
+  /**
+   * Where the background deletion of the parts of deleted collections continues. Null means that it starts at
+   * the first tombstone (the record of a deleted collection).
+   */
   partsFrom: TombstoneCursor | null
 }
 
@@ -41,7 +46,8 @@ export function noteDirtyParts({ collections, log }: Replica): void {
 
 /** Returns the writes of a change, plus a tombstone for each collection that they delete or replace. */
 export function withTombstones(replica: Replica, { writes, copied }: Change): readonly Write[] {
-  // An entry of a slot move needs no new tombstones, because the move copies those of the source.
+  // An entry that copies keys from another chain needs no new tombstones (records of deleted collections).
+  // The other chain's tombstones are copied like any other key.
   // Rule: hashes-without-tombstones
   const mayEndCollections =
     copied === undefined && (replica.store.hasParts || replica.collections.hasLoggedParts)
@@ -55,12 +61,13 @@ export function deleteDeadParts(replica: Replica, out: Outbox): boolean {
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false
   const from = collections.partsFrom
-  // Do not start a new pass while deletions are uncommitted, because it would find the same tombstones.
+  // Do not start again at the first tombstone while the deletions of the last pass are uncommitted. The store
+  // does not show those deletions yet, so the new pass would find the same keys.
   if (from === null && background.parts.uncommitted.length > 0) return false
   const { keys, next } = deadKeys(store, new Budget(limits), { from, isOwn: ownKeys(replica) })
   collections.partsFrom = next
   const writes = keys
-    .filter((key) => !log.isDirty(key)) // an earlier head has already deleted it
+    .filter((key) => !log.isDirty(key)) // a previous head's deletion is already in the log
     .map((key) => ({ key, value: null, expiresAtWallMs: asMillis(0) }))
   if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   return next !== null

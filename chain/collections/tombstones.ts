@@ -1,7 +1,8 @@
 /**
- * Deletes collections (see `protocol/collections.ts`). Every entry that deletes or replaces a root also
- * writes a tombstone, even if the cause is expiry or a command for plain values. The head deletes the parts
- * later, a few at a time.
+ * Deletes collections, such as hashes (see `protocol/collections.ts`). A collection is stored as a *root*
+ * under its own key, and as many *parts*. An entry that deletes or replaces a root also writes a *tombstone*,
+ * which records that the parts are garbage. This includes expiry and commands for plain values. The head
+ * deletes the parts later, a few at a time.
  */
 import { isReserved, partsIn, rootOf, TOMBSTONES, tombstoneOf } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
@@ -13,7 +14,10 @@ import type { CleanStore } from '../store/clean-store.ts'
 const NEVER = asMillis(0)
 const EMPTY = new Uint8Array(0)
 
-/** Returns a tombstone for each collection whose root these writes delete or replace. */
+/**
+ * Returns a tombstone for each collection, such as a hash, that these writes delete or replace. A tombstone
+ * is a record that tells the head to delete the collection's parts later.
+ */
 export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Versioned | null): Write[] {
   const tombstones: Write[] = []
   for (const { key, value } of writes) {
@@ -27,12 +31,12 @@ export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Ve
 }
 
 /**
- * The position at which the search for parts to delete continues: after a part of a tombstone, or after the
- * whole tombstone.
+ * How far the cleanup of deleted collections has come. Each deleted collection has a tombstone record, and
+ * its parts (such as hash fields) are deleted in key order.
  */
 export interface TombstoneCursor {
   readonly tombstone: Key
-  /** The last part that was found, or null if this tombstone is finished. */
+  /** The key of the last part that was chosen for deletion, or null if this collection has no parts left. */
   readonly part: Key | null
 }
 
@@ -71,7 +75,10 @@ export function deadKeys(
   return { keys, next }
 }
 
-/** A tombstone takes two scans, which cost about as much as the deletion of this many parts. */
+/**
+ * The budget cost of one tombstone (the record of a deleted collection), in items. Handling it takes two
+ * scans of the store, which cost about as much as deleting two keys.
+ */
 const TOMBSTONE_ITEMS = 2
 
 const tombstoneAfter = (store: CleanStore, after: Key | null): Key | null =>

@@ -26,8 +26,8 @@ export interface EvaluationContext {
   /** Returns the newest version of a key, dirty or not, or null if the key is absent, deleted or expired. */
   newest(key: Key): Versioned | null
   /**
-   * The version that the new entry will give its keys: its seq, plus the chain's shift if there is one (see
-   * `Entry`).
+   * The version that the written keys will get. It is the seq of the new entry, plus an offset if slots have
+   * moved to this chain (see `shift` in `Entry`).
    */
   readonly seq: Seq
   /** The id of the session that the entry opens, if it opens one. Default: `seq`. */
@@ -37,7 +37,7 @@ export interface EvaluationContext {
   readonly limits: ChainLimits
   /** Whether the entry will store the result, so that a retry can get it. */
   readonly keepsResult: boolean
-  /** Runs a program on this state. */
+  /** Runs a program, such as a batch of Redis commands, on this state. Returns its writes and its reply. */
   call(call: Call): { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
 }
 
@@ -116,7 +116,8 @@ function conditional(command: Mutation, condition: Condition | null, context: Ev
     const current = context.newest(command.key)
     if (!holds(condition, current)) return { writes: [], result: { type: 'unmatched', current } }
   }
-  // Deleting an absent key writes nothing. The commit of the empty entry confirms that the key was absent.
+  // Deleting an absent key gives an entry without writes. The client still waits for that entry to commit,
+  // which confirms that the key was really absent.
   if (command.type === 'delete' && context.newest(command.key) === null)
     return { writes: [], result: written(NO_SEQ) }
   return { writes: [writeOf(command, context)], result: written(context.seq) }
@@ -254,7 +255,10 @@ function writesOf(mutations: readonly Mutation[], context: EvaluationContext): W
   return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, context)])).values()]
 }
 
-/** Extra room in a program's reply for the framing around the largest value, as in the reply of GETSET. */
+/**
+ * A program's reply may exceed the largest value by this many bytes. For example, the reply of Redis's GETSET
+ * holds a whole value and some protocol bytes around it.
+ */
 const AROUND_VALUE_BYTES = 16 * 1024
 
 /**

@@ -10,8 +10,8 @@ import type { ChainLimits } from '../limits.ts'
 export const failure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })
 
 /**
- * Refuses a write with invalid fields. An entry consists only of these fields and of values that earlier
- * entries have stored. So every replica can decode the entry of an accepted write, also after a restart.
+ * Refuses a write with invalid fields. A log entry is built only from these fields and from values that are
+ * already stored. So this check guarantees that every replica can decode the entry, also after a restart.
  */
 export function refuseWriteFields(command: WriteCommand, limits: ChainLimits): Failure | null {
   switch (command.type) {

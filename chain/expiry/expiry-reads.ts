@@ -35,8 +35,9 @@ interface Page {
 const NONE: readonly StoredItem[] = []
 
 /**
- * Returns the time against which a read checks expiry. It stops advancing after a verdict, so that the read
- * cannot wait forever.
+ * Returns the time that decides which keys count as expired for this read. Once the head has checked the
+ * read's expired keys, the time stays at that of the check. Otherwise more keys could expire during each
+ * round trip, and the read could wait forever.
  */
 const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: Answerable): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
@@ -58,7 +59,8 @@ export function expiredOf(
 }
 
 /**
- * Makes a read wait for the head's verdict if any item that it has seen has expired.
+ * Makes a read wait if any item that it has seen has expired by this replica's clock. Only the head may
+ * decide that a key has expired, so the read waits for the head's answer (its *verdict*).
  *
  * @returns whether the read waits. The caller must then discard its answer.
  */
@@ -75,7 +77,8 @@ function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly 
   const { request, command, options, verdictAtWallMs } = read
   const isOwn = verdictAtWallMs === undefined ? null : ownKeys(replica)
   if (isOwn !== null && !expired.every(({ key }) => isOwn(key))) {
-    // The key is in a slot that this chain has given up, so only the slot's next owner can delete it.
+    // An expired key is in a slot that is moving to another chain, so only that chain can delete it. Hold the
+    // read until the next configuration, and then redirect the client.
     park(replica, request, notHere(replica))
     return true
   }
@@ -87,8 +90,9 @@ function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly 
 }
 
 /**
- * After a verdict, ends a scan's page before its first expired key, unless the page would be empty. Otherwise
- * the scan could wait again and again, as further expired keys move into the page.
+ * Shortens the page of a scan that has already waited once for the head to delete expired keys. The page then
+ * ends before its first expired key, unless it would be empty. Otherwise each round of deletions could pull
+ * further expired keys into the page, and the scan would wait again and again.
  */
 export function pageUpToExpired(replica: Replica, read: Answerable, page: Page): Page {
   if (read.verdictAtWallMs === undefined) return page
@@ -97,8 +101,9 @@ export function pageUpToExpired(replica: Replica, read: Answerable, page: Page):
 }
 
 /**
- * Repeats the reads whose verdict has committed, and sends the next expiry query. Called when an iteration
- * ends.
+ * Advances the reads that found expired keys and wait for the head. It repeats the reads for which the head's
+ * deletions have committed, and asks the head about the next keys. Called at the end of each event loop
+ * iteration.
  *
  * @param repeat - handles a read as if it had just arrived.
  */
@@ -147,8 +152,9 @@ export function onExpiryQuery(replica: Replica, from: ServerId, query: ExpiryQue
 }
 
 /**
- * At the head, deletes the queried keys that have expired, and returns the verdict. Returns null if this head
- * may not write now, because it is stepping down. The query is then repeated, here or at the next head.
+ * At the head, answers a replica that asks whether keys have expired. It deletes those that have, and returns
+ * the *verdict*: the head's time and its last seq. Returns null if this head may not write now, because it is
+ * stepping down. The replica then asks again, here or at the next head.
  */
 function verdictOn(replica: Replica, { epoch, query, keys }: ExpiryQuery, out: Outbox): ExpiryVerdict | null {
   if (!replica.serving) return null

@@ -18,7 +18,10 @@ import { Verdicts } from './verdict-table.ts'
 
 interface KeyExpiry {
   readonly verdicts: Verdicts<WaitingRead>
-  /** The cursor in the expiry index. All keys before it were deleted, or belong to other chains. */
+  /**
+   * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
+   * point were deleted, or belong to other chains.
+   */
   expiryFrom: Due
 }
 
@@ -67,7 +70,9 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
       }
       if (page.length < DUE_PER_PAGE) break
     }
-    // Move the cursor up to the current time, so that it also passes index rows that newer versions hide.
+    // Move the cursor up to the current time. The index on disk may still have rows of keys that were
+    // overwritten since. The store does not return those rows, so the cursor would otherwise stay before
+    // them.
     if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at: wallMs }
   }
   const writes = expiredAmong(replica, dueKeys(), budget)
@@ -76,11 +81,12 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
 }
 
 /**
- * Moves the expiry cursor back if a committed entry has a key that expires before it. This happens if the
- * time to live was shorter than the commit took, or if the clock was set back.
+ * Moves the cursor of the search for expired keys back, if a committed entry has a key whose expiry time the
+ * search has already passed. Otherwise the search would miss that key. This happens if the time to live was
+ * shorter than the commit took, or if the clock was set back.
  */
 export function rewindExpiry(expiry: KeyExpiry, { writes, copied }: Entry): void {
-  if (copied !== undefined) return // copied keys are found in the next epoch
+  if (copied !== undefined) return // keys of a slot move: the next epoch restarts the search
   for (const { value, expiresAtWallMs: at } of writes)
     if (at !== 0 && value !== null && at <= expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at }
 }
@@ -99,7 +105,10 @@ export function withExpiredKeys(
   return [...writes, ...tombstones.map((key) => ({ key, value: null, expiresAtWallMs: wallMs }))]
 }
 
-/** Whether this head may have to delete a key before the next tick of an idle server. */
+/**
+ * Whether this is the head and a key expires soon. An idle server slows down its timer, which it must not do
+ * then, or the key would be deleted late.
+ */
 export function expiresSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica
   if (!isHead(replica)) return false

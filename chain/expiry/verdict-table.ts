@@ -1,4 +1,7 @@
-/** The reads that wait for the head's verdict on expired keys. `expiry-reads.ts` has the protocol. */
+/**
+ * Holds the reads that have found expired keys. They wait for the head's *verdict*, its answer to whether
+ * those keys have really expired. `expiry-reads.ts` has the protocol.
+ */
 import type { Key, Millis, Seq } from '../../protocol/ids.ts'
 import type { Budget } from '../background/budget.ts'
 
@@ -17,12 +20,19 @@ interface ExpiryQuery<Read> {
   sentAt: Millis | null
 }
 
-/** The waiting reads. A read moves from `unasked` to `query` to `decided`. At most one query is pending. */
+/**
+ * The reads that wait for the head to check their expired keys. A read is first in `unasked`. It moves to
+ * `query` when the head is asked, and to `decided` when the head has answered. At most one query is in
+ * flight.
+ */
 export class Verdicts<Read> {
   #unasked: HeldRead<Read>[] = []
   #query: ExpiryQuery<Read> | null = null
   #queries = 0
-  /** The reads that wait for the commit of `upTo`, oldest first. */
+  /**
+   * The reads that the head has answered, oldest first. Each group waits until the head's entries up to
+   * `upTo`, which delete the expired keys, have committed here.
+   */
   #decided: { readonly upTo: Seq; readonly wallMs: Millis; readonly held: readonly HeldRead<Read>[] }[] = []
   #count = 0
 
@@ -36,8 +46,9 @@ export class Verdicts<Read> {
   }
 
   /**
-   * Returns the pending query. If there is none, it creates one for the oldest reads, as far as the budget
-   * allows. A read with more keys than that asks about the rest when it is repeated.
+   * Returns the current query to the head about expired keys. If there is none, it creates one from the keys
+   * of the oldest waiting reads, until the budget is spent. If only some keys of a read fit, the read asks
+   * about the rest when it is repeated.
    */
   query(budget: Budget): ExpiryQuery<Read> | null {
     if (this.#query !== null || this.#unasked.length === 0) return this.#query
@@ -56,7 +67,10 @@ export class Verdicts<Read> {
     return this.#query
   }
 
-  /** Records the head's verdict on the pending query. */
+  /**
+   * Records the head's answer to the current query about expired keys. The query's reads now wait until
+   * `upTo` has committed.
+   */
   decide({
     query,
     upTo,
@@ -71,7 +85,10 @@ export class Verdicts<Read> {
     this.#query = null
   }
 
-  /** Removes the reads whose verdict has committed. @returns each with the head's time in that verdict. */
+  /**
+   * Removes the reads that need not wait any longer, because the head's deletions of their expired keys have
+   * committed. @returns each read with the time at which the head checked its keys.
+   */
   takeDecided(commit: Seq): { readonly read: Read; readonly wallMs: Millis }[] {
     const waiting = this.#decided.findIndex(({ upTo }) => upTo > commit)
     const done = this.#decided.splice(0, waiting < 0 ? Infinity : waiting)
@@ -81,8 +98,8 @@ export class Verdicts<Read> {
   }
 
   /**
-   * Discards all queries and verdicts, so that their reads ask again. The seqs of an older epoch may now
-   * belong to other entries.
+   * Discards the current query and the head's answers, so that all reads ask the head again. An answer names
+   * a seq to wait for, and in a new epoch that seq may belong to another entry.
    */
   askAnew(): void {
     const asked = [...this.#decided.flatMap(({ held }) => held), ...(this.#query?.held ?? [])]

@@ -43,9 +43,9 @@ export const endsItsWork = ({ leavingSince, nowMs, limits }: Replica): boolean =
   leavingSince !== null && nowMs - leavingSince < limits.retryMs * 4
 
 /**
- * Reports that this head has yielded, or that this leaving replica no longer answers reads. A client with a
- * delegation answers reads on behalf of the replica, so `left` is reported only after all delegations have
- * ended.
+ * Sets what a replica that steps down or leaves reports to the manager. A head that steps down reports
+ * `yielded` once it has no dirty entry. A leaving replica reports `left` only when no client may cache its
+ * keys any more, because such a client answers reads on the replica's behalf.
  */
 export function reportLeft(replica: Replica): void {
   const { leavingSince, delegations, waiters, log } = replica
@@ -58,15 +58,15 @@ export function reportLeft(replica: Replica): void {
 }
 
 /**
- * Whether a new write must wait. It also waits while a yielding head still has parked writes, so that it does
- * not overtake them.
+ * Whether a new write must wait, because this head is leaving or stepping down. If the head has resumed but
+ * earlier writes are still held, the new write also waits, so that it does not overtake them.
  */
 export const holdsWritesBack = (replica: Replica): boolean =>
   endsItsWork(replica) || (replica.parked.length > 0 && yields(replica))
 
 /**
- * Parks a write. A yielding head keeps the whole request, because it may remain the head and execute the
- * write later.
+ * Holds a write while this head leaves or steps down. A head that only steps down keeps the whole request,
+ * because it may remain the head after all and execute the write later.
  */
 export function holdBack(replica: Replica, write: ClientWrite): void {
   const message = `${replica.self} takes no more writes of ${replica.chain}; ask the next head`
@@ -75,8 +75,8 @@ export function holdBack(replica: Replica, write: ClientWrite): void {
 }
 
 /**
- * Handles the timeouts of parked requests. A yielding head that was not replaced in time executes its parked
- * writes.
+ * Handles the timeouts of requests that wait for the next configuration. If this head was to step down but
+ * was not replaced in time, it executes the writes that it has held.
  */
 export function tendParked(replica: Replica, out: Outbox): void {
   if (yields(replica) && !endsItsWork(replica)) takeUp(replica, takeEarly(replica), out)

@@ -20,11 +20,14 @@ export interface ParkedRequest {
    */
   readonly answer: Failure
   /**
-   * Set if this replica may serve the request later: in the next epoch, or if it remains the head after
-   * yielding.
+   * The whole request. It is set if this replica may still execute it: after the next configuration has
+   * arrived, or if it was to step down as the head but remains the head.
    */
   readonly again?: ClientRequest
-  /** Set if this replica may still answer this read, once `query` has been answered (`slot-reads.ts`). */
+  /**
+   * Set for a read of keys that are moving to another chain. This replica may still answer it, once that
+   * chain has confirmed in its reply to `query` that it has not written them (`slot-reads.ts`).
+   */
   readonly read?: ClientRead
   readonly query?: number
 }
@@ -39,12 +42,18 @@ export function park(replica: Replica, request: RequestId, answer: Failure): voi
   replica.parked.push({ request, since: replica.nowMs, answer })
 }
 
-/** Parks a whole request, because this replica may serve it soon. */
+/**
+ * Holds a request until the next configuration arrives. Unlike `park`, it keeps the whole request, because
+ * this replica may then execute it instead of redirecting the client.
+ */
 export function parkEarly(replica: Replica, again: ClientRequest, answer: Failure): void {
   replica.parked.push({ request: again.request, since: replica.nowMs, answer, again })
 }
 
-/** Parks a read of slots that were given up, until the target chain confirms that it has not written them. */
+/**
+ * Holds a read of keys that this chain is handing over to another chain. The read waits until that chain
+ * confirms that it has not written them yet.
+ */
 export function parkUnconfirmed(replica: Replica, read: ClientRead, answer: Failure): void {
   const query = replica.slots.queries + 1
   replica.parked.push({ request: read.request, since: replica.nowMs, answer, read, query })
@@ -53,7 +62,10 @@ export function parkUnconfirmed(replica: Replica, read: ClientRead, answer: Fail
 /** Removes and returns the requests that `parkEarly` has parked, in order. The caller handles them again. */
 export const takeEarly = (replica: Replica): ClientRequest[] => take(replica, ({ again }) => again)
 
-/** Removes and returns the reads that were parked before the query number `answered` was sent. */
+/**
+ * Removes and returns the held reads that the other chain of a slot move has now confirmed. These are the
+ * reads that arrived before the query with the number `answered` was sent.
+ */
 export const takeConfirmed = (replica: Replica, answered: number): ClientRead[] =>
   take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
 
@@ -84,7 +96,7 @@ export function releaseUnlessEarly(replica: Replica, out: Outbox): void {
   for (const { request, answer } of released) out.reply(request, answer)
 }
 
-/** Handles parked requests as if they arrived now. */
+/** Handles requests that have waited for a configuration, as if they had just arrived. */
 export function takeUp(replica: Replica, requests: readonly ClientRequest[], out: Outbox): void {
   for (const asked of requests)
     if (out.defer !== undefined) out.defer(eventOf(asked))

@@ -57,7 +57,11 @@ export class HeadContext implements EvaluationContext, ProgramState {
   }
 }
 
-/** Checks the undeclared keys that a program has used. @returns whether the write was refused, or waits. */
+/**
+ * Checks the keys that a program, such as a Lua script, has used without declaring them. Such a key may be
+ * invalid, belong to another chain, or be moving there. @returns true if the write was therefore refused or
+ * must wait.
+ */
 export function isWriteDiscarded(
   replica: Replica,
   write: ClientWrite,

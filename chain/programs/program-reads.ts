@@ -25,8 +25,9 @@ export function answerProgram(replica: Replica, read: Answerable, call: Call, at
 }
 
 /**
- * Checks the undeclared keys that a program has read. @returns whether its run is discarded: the read was
- * refused, or waits and will run again.
+ * Checks the keys that a read-only program, such as a Lua script, has read without declaring them. @returns
+ * true if the program's result must be discarded. The read was then refused, or it waits and will run again,
+ * for example because one of those keys is dirty.
  */
 function isDiscarded(replica: Replica, read: Answerable, all: AllKeys | null, out: Outbox): boolean {
   if (all === null) return false

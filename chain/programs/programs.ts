@@ -16,13 +16,16 @@ import { failure } from '../commands/refusals.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 
-/** Lets a program use keys that its call does not declare (`undeclared-keys.ts`). */
+/**
+ * Lets a program, such as a Lua script, use keys that the request does not list in advance
+ * (`undeclared-keys.ts`).
+ */
 export interface UndeclaredKeys {
-  /** Whether this chain has all slots. */
+  /** Whether this chain owns all slots, so that no key can belong to another chain. */
   readonly isOnlyChain: boolean
   /**
-   * Call this before an undeclared key is read or changed. Because of that key, the run may be discarded and
-   * repeated later.
+   * Call this before the program reads or changes a key that its request does not list. The replica checks
+   * those keys afterwards, and may then discard the result and run the program again later.
    */
   use(key: Key): void
 }
@@ -39,11 +42,14 @@ export interface ProgramState {
   /** The version that the program's writes will get. It is unique to this run. */
   readonly seq: Seq
   readonly wallMs: Millis
-  /** Whether other replicas run the program too. Its outcome must then depend only on this state. */
+  /**
+   * Set if every replica runs the program by itself, as with Raft. The outcome must then depend only on this
+   * state, or the replicas would diverge.
+   */
   readonly isRepeated?: true
   /**
-   * Whether the program reads only committed versions. Only then does a version number always identify the
-   * same value.
+   * Set if the program reads only committed versions. Only then does a version number always identify the
+   * same value, because a dirty version may be dropped and its number used again.
    */
   readonly isCommitted?: true
   /** If absent, the program may use only its declared keys. */

@@ -12,10 +12,13 @@ import { failure, refuseReadFields } from '../commands/refusals.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { UndeclaredKeys } from './programs.ts'
 
-/** A `get` of all keys that a run has used. The checks are applied to it instead of the call. */
+/**
+ * A `get` command that lists all keys that a program has really used. The replica runs its usual checks on
+ * this command, because the program's own request may not list all of them.
+ */
 export type AllKeys = Extract<ReadCommand, { type: 'get' }>
 
-/** Collects the undeclared keys of one run. */
+/** Collects the keys that one run of a program, such as a Lua script, uses without having declared them. */
 export class UsedKeys implements UndeclaredKeys {
   readonly #call: Call
   readonly #config: ChainConfig | null
@@ -43,8 +46,9 @@ export class UsedKeys implements UndeclaredKeys {
 }
 
 /**
- * Refuses a run that has used an invalid key, or a key of another chain. The error is not `WRONG_CHAIN`,
- * because the declared keys are here and the client would retry here.
+ * Refuses a program, such as a Lua script, that has used an invalid key or a key of another chain. The error
+ * is not `WRONG_CHAIN`, which would make the client retry. The retry would come here again, because the keys
+ * that the request declares belong to this chain.
  *
  * @param areToCome - whether this chain is about to become the owner of the slots of all these keys.
  */

@@ -57,7 +57,8 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
   let clean = Math.min(replayed.commit.seq, log.last)
   if (unreadable !== null && (unreadable.seq > applied.seq || !fits)) {
     replica.unreadable = { ...unreadable, server: null, times: 1, atMs: replica.nowMs }
-    // Do not apply the unreadable entry's placeholder, or the store would look complete at the next restart.
+    // Stop before the entry that could not be decoded. It was replaced with an empty entry. If that one were
+    // applied, the store would look complete at the next restart, although it lacks the entry's writes.
     clean = Math.min(clean, unreadable.seq - 1)
   }
   while (log.commit.seq < clean) store.apply(log.commitNext())
@@ -94,7 +95,7 @@ function replay(records: Iterable<LogRecord>): Replayed {
         state.memberEpoch = record.epoch
         break
       case 'encoded':
-        break // replicas of a chain never write it
+        break // only other protocols, such as Raft, write this type
       default:
         unreachable(record)
     }
@@ -103,8 +104,8 @@ function replay(records: Iterable<LogRecord>): Replayed {
 }
 
 /**
- * Inserts empty entries for those that were lost in the same record as an unreadable entry, so that later
- * entries keep their seqs.
+ * Fills a gap in the seqs with empty entries, so that later entries keep their seqs. One record on the disk
+ * holds several entries, so an entry that cannot be decoded also loses those after it in the record.
  */
 function fillGap(entries: Entry[], before: Seq): void {
   const last = entries.at(-1)
@@ -131,8 +132,9 @@ function appendReplayed(
   const last = entries.at(-1) ?? first
   if (last.seq <= applied.seq) {
     log.reset(applied)
-    // The log may end before the store does, because a joiner applies committed entries before its own log is
-    // synced. Write a `reset` record then, because the next entry will not follow the log's last one.
+    // The write-ahead log may end before the last entry in the store, because a joining replica applies
+    // committed entries before its own log is synced. The next entry would then leave a gap in the log. So
+    // write a `reset` record, which says that the log continues at the store's position.
     if (last.seq < applied.seq) persistRewrite(replica, { type: 'reset', to: applied }, out)
     return true
   }

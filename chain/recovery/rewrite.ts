@@ -3,8 +3,8 @@ import type { LogRecord, Outbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
- * Writes a `truncate` or `reset` record to the write-ahead log. From now on, only a sync that includes this
- * record counts.
+ * Writes a `truncate` or `reset` record to the write-ahead log. From now on, the replica ignores the
+ * completion of any disk sync that does not include this record, because such a sync describes the old log.
  */
 export function persistRewrite(
   replica: Replica,

@@ -1,5 +1,6 @@
 /**
- * Receives a snapshot: pages of the sender's clean store. Newer entries arrive at the same time (trap 14).
+ * Receives a snapshot: pages of the sender's clean store. New entries keep arriving at the same time, so the
+ * chain need not stop its writes for the transfer (docs/PROTOCOL.md, trap 14).
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'

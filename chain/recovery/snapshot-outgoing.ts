@@ -21,8 +21,8 @@ type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
 
 export function beginOutgoing(replica: Replica): OutgoingSnapshot {
   return {
-    // The number is unique within one incarnation of this server, so the receiver stores the incarnation with
-    // it.
+    // This number identifies the snapshot only until the server restarts. So the receiver stores it together
+    // with the server's incarnation (the number of its current run).
     transfer: ++replica.transfers,
     sent: { key: null, keysDone: false, session: asSessionId(0), result: null },
     sentLast: false,
@@ -92,7 +92,9 @@ function mayCopy({ nowMs, limits }: Replica, snapshot: OutgoingSnapshot): boolea
 const requestsOf = ({ counters, log }: Replica): number =>
   counters.localReads + counters.versionQueryReads + counters.barrierReads + log.last
 
-/** A longer pause would look like a link that has stalled. */
+/**
+ * The longest pause between two pages of a snapshot. After a longer one, the link would seem to have stalled.
+ */
 const PAUSE_MS_MAX = 500
 
 /**
@@ -134,7 +136,8 @@ interface Page {
 function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: number): Page {
   const from = snapshot.sent
   if (from.keysDone) return sessionsPage(store, from, bytesMax)
-  // Assume that clients use this replica until the first page has been confirmed.
+  // Whether clients use this replica is measured while a page is in flight. Until the first page has been
+  // confirmed, there is no measurement, so assume that they do.
   const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
   const { items, more } = scanBounded(store, {
     prefix: asKey(''),
@@ -151,8 +154,9 @@ const ITEMS_PER_PAGE = 2048
 const ITEMS_WHILE_BUSY = 512
 
 /**
- * Fills a page with client sessions. The results of one session contain values, and may exceed a page or even
- * a frame. So a page ends with the result at which it reaches `bytesMax`, even in the middle of a session.
+ * Fills a snapshot page with client sessions and their stored write results. Results can contain values, so
+ * one session may be larger than a page, or even than the largest network message. So the page ends once it
+ * has `bytesMax` bytes, even in the middle of a session.
  */
 function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number): Page {
   const sessions: SnapshotSession[] = []
@@ -190,16 +194,17 @@ function partOf(record: SessionRecord, after: Seq, bytesMax: number) {
   }
   const origins = left.slice(0, count)
   const next = count < left.length ? (origins.at(-1)?.seq ?? null) : null
-  // `lastSeq` must not exceed what was sent, because the receiver skips entries up to it.
+  // If only a part of the session is sent, `lastSeq` is the seq of the last result in that part. It must not
+  // be higher, because the receiver does not apply entries up to `lastSeq` to this session.
   return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
 }
 
 const SESSION_BYTES = 32
 
 /**
- * Merges a received part of a session into the receiver's record. Results from earlier parts, and from
- * entries applied meanwhile, are kept. Results below a later `answeredBelow` are dropped, as they are by an
- * entry.
+ * Merges a part of a client session, received in a snapshot page, into what the receiver already has. It
+ * keeps the write results from earlier parts, and from entries that were applied meanwhile. It drops a result
+ * if a later request says, in `answeredBelow`, that the client has received it.
  */
 export function withPart(held: SessionRecord | null, part: SnapshotSession): SessionRecord {
   if (held === null) return part

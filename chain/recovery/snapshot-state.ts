@@ -29,7 +29,10 @@ export interface OutgoingSnapshot {
   isBusy: boolean
   /** The next page is not sent before this time, which leaves time for clients. */
   pausedUntil: Millis
-  /** During a pause, new entries are batched until this time. */
+  /**
+   * While the snapshot pauses between two pages, new entries for the receiver are collected until this time,
+   * and are then sent in one message.
+   */
   gathersUntil: Millis
 }
 
@@ -38,7 +41,10 @@ export interface SentPage {
   readonly before: SnapshotCursor
   readonly bytes: number
   readonly sentAt: Millis
-  /** The value of `requestsOf` when the page was sent. */
+  /**
+   * The replica's count of client requests (`requestsOf`) when the page was sent. If the count has changed
+   * when the page is confirmed, clients are using the replica.
+   */
   readonly requests: number
 }
 
@@ -51,7 +57,10 @@ export interface IncomingSnapshot {
   readonly from: ServerId
   readonly incarnation: Incarnation
   nextPage: number
-  /** Entries up to here must be applied over the pages. Null until the last page. */
+  /**
+   * The sender's commit point when it sent the last page, or null until that page arrives. The snapshot is
+   * consistent only after all entries up to this seq have been applied too.
+   */
   upTo: Seq | null
   flushing: boolean
   progressAt: Millis

@@ -10,7 +10,10 @@ import type { CleanStore, StoredItem } from '../store/clean-store.ts'
 type PageOptions = Parameters<typeof scanBounded>[1]
 type Page = ReturnType<typeof scanBounded>
 
-/** Most keys of other chains that one page of a client's scan skips. A slot move may have copied millions. */
+/**
+ * A scan skips stored keys that belong to other chains, and a slot move may have copied millions of them
+ * here. This is the most that it skips for one page.
+ */
 export const SKIPPED_MAX = 2048
 /** Number of keys that are read at a time while keys of other chains are skipped. */
 const SKIPPED_AT_ONCE = 512
@@ -41,12 +44,16 @@ export function pageOf(
   }
 }
 
-/** Scans without the parts of collections, unless the prefix asks for them. */
+/**
+ * Scans the store, but leaves out the internal keys that hold the parts of collections, such as hash fields.
+ * They are included only if the prefix asks for them.
+ */
 function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
   const page = scanBounded(store, options)
   const hidden = isReserved(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReserved(key))
   if (hidden < 0) return page
-  // All reserved keys are adjacent, so one jump skips them.
+  // The internal keys share one prefix, so they are adjacent in key order. One more scan that starts after
+  // them skips them all.
   return hidden === 0
     ? pageWithoutParts(store, { ...options, after: AREA_END })
     : { items: page.items.slice(0, hidden), more: true }
@@ -76,8 +83,8 @@ export function newestPage(
   const hiddenMax = found.size
   let present: StoredItem[] = []
   let more = true
-  // Repeat only if dirty deletions hide every key that was read, because an empty page has no last key to
-  // continue from.
+  // Usually this loop runs once. It reads further clean keys only if uncommitted deletions hide all keys read
+  // so far. The page must not be empty, because the client continues after the page's last key.
   for (let from = after; more && present.length === 0; ) {
     const range = { prefix, after: from, limit: limit + hiddenMax, bytesMax }
     const clean = pageOf(replica.store, { isOwn, skippedMax, ...range })
@@ -96,9 +103,9 @@ export function newestPage(
 }
 
 /**
- * Returns a set of dirty keys that includes all with this prefix. For the parts of a collection, it reads
- * only the entries that wrote the collection's root. So a scan of one collection does not visit unrelated
- * writes.
+ * Returns the dirty keys with this prefix, and perhaps other dirty keys too. If the prefix is that of one
+ * collection's parts, such as the fields of a hash, it looks only at the entries that wrote this collection.
+ * So a scan of one collection does not visit unrelated writes.
  */
 function dirtyKeysNear(log: Log, prefix: Key): Iterable<Key> {
   const part = partIn(prefix)

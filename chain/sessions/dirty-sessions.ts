@@ -5,8 +5,8 @@ import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { Log } from '../log.ts'
 
 /**
- * An index of the changes that dirty entries make to client sessions. Only the head needs it, so it is
- * updated lazily.
+ * An index of what uncommitted entries do to client sessions: which sessions they open or expire, and which
+ * requests they answer. Only the head needs it, to recognize retries. So it is updated only when it is used.
  */
 export class DirtySessions {
   /** The dirty entries up to this seq are in the index. */

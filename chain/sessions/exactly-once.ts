@@ -17,9 +17,9 @@ import { refuseFullSession } from './quotas.ts'
 import { dirtySessionsOf } from './session-state.ts'
 
 /**
- * Answers a retried write (trap 13). If the request's entry has committed, the retry gets the stored result.
- * If the entry is dirty, the retry waits for its commit. @returns false for a new request that may be
- * executed.
+ * Answers a write that the client has sent before, so that it is not executed twice (docs/PROTOCOL.md, trap
+ * 13). If the first attempt has committed, the retry gets the stored result. If its entry is still dirty, the
+ * retry waits for the commit. @returns false for a new request that may be executed.
  */
 export function answerRetry(
   replica: Replica,
@@ -34,7 +34,8 @@ export function answerRetry(
   // Rule: borrowed-sessions
   const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)
   if (dirtySessions.isExpiring(session) || sessionOwner !== owner) {
-    // Give the same reply in all these cases, so that a user cannot discover other users' sessions.
+    // The session may have expired, may never have existed, or may belong to another user. Give the same
+    // reply in all three cases, so that a user cannot discover other users' sessions.
     const message = `client session ${session} is unknown to ${replica.chain}: it expired after being idle, or never was yours`
     answerBehindEntry(replica, write, failure('SESSION_EXPIRED', message), out)
     return true
@@ -58,8 +59,9 @@ export function answerRetry(
     out.reply(request, first)
     return true
   }
-  // Compare with the session's highest `answeredBelow`, not the request's own: a delayed request has an
-  // outdated value.
+  // The client has confirmed the replies to all requests below `answeredBelow`, so those must not run again.
+  // Use the number stored for the session. The number in the request itself is outdated if the request was
+  // delayed.
   if (requestNumber >= (results?.answeredBelow ?? 0)) {
     const refusal = refuseFullSession(replica, identity, results)
     if (refusal !== null) out.reply(request, refusal)
@@ -71,8 +73,8 @@ export function answerRetry(
 }
 
 /**
- * Sends a refusal only after an empty entry has committed. That proves that this is still the head: a
- * replaced head would not know newer sessions.
+ * Appends an empty entry, and sends the refusal only when that entry has committed. The commit proves that
+ * this replica is still the head. A replaced head does not know newer sessions, and could refuse a valid one.
  */
 function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure, out: Outbox): void {
   if (holdsWritesBack(replica)) return holdBack(replica, write)
@@ -80,7 +82,10 @@ function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure
   answerOnCommit(replica, replica.log.last, { request: write.request, result: answer })
 }
 
-/** Returns the origin that an entry stores for its request, or null if the write has no session. */
+/**
+ * Returns the `Origin` to store in the write's entry: the client's session, the request number and the
+ * result. It is used to answer a retry. Returns null if the write has no session.
+ */
 export function originOfWrite({ identity }: ClientWrite, result: WriteResult): Origin | null {
   // Rule: forgets-never
   return identity === null ? null : originOf(identity, result)

@@ -5,7 +5,10 @@ import type { Replica } from '../state.ts'
 import { appendAtHead } from '../write-path.ts'
 import { sessionIdleMsOf } from './quotas.ts'
 
-/** The budget cost of one result: the store copies a reference to it. */
+/**
+ * What one stored write result costs the search for idle sessions, in bytes of its budget. It is small,
+ * because reading a session copies only a reference to each result.
+ */
 const RESULT_BYTES = 8
 
 /**

@@ -30,9 +30,11 @@ export function shareOf(owner: string, own: number, all: number, max: number): n
 }
 
 /**
- * Returns the idle timeout for an owner's sessions. It is short if the owner uses more than half of the
- * quota: restarted applications leave sessions behind, and would otherwise wait an hour for new ones. A
- * request that is retried after the timeout fails with an expired session, and is never executed twice.
+ * Returns how long a user's client sessions may be idle before they expire. The time is much shorter if the
+ * user has used more than half of the quota. The reason is that an application leaves its old sessions behind
+ * at each restart. With a full quota, it would have to wait an hour before it could open a new one.
+ *
+ * Early expiry is safe: a retry in an expired session fails, and is never executed twice.
  */
 export function sessionIdleMsOf(owner: string, store: CleanStore, limits: ChainLimits): number {
   const [own, all] = [store.sessionUse(owner), store.sessionUse()]
@@ -59,9 +61,11 @@ export function refuseSession(replica: Replica, command: WriteCommand, owner: st
 }
 
 /**
- * Refuses a write if its session already stores too many results, which every replica must keep. The client's
- * oldest unanswered request is never refused: all later ones may have been answered, and their results can be
- * dropped only after it.
+ * Refuses a write if its client session already stores too many results, because every replica must keep them
+ * in memory.
+ *
+ * The client's oldest unanswered request is never refused. The client can confirm results only up to that
+ * request, so the results of later requests cannot be dropped before it is answered.
  */
 export function refuseFullSession(
   replica: Replica,
@@ -81,9 +85,11 @@ export function refuseFullSession(
 }
 
 /**
- * Limits the size of the results stored for all sessions of one owner. There is one exception: a request that
- * confirms all earlier results of its session is accepted if its own result is no larger than they are.
- * Otherwise a refused client could never confirm its results.
+ * Refuses a write if the results stored for all sessions of its user have reached the user's quota.
+ *
+ * There is one exception, because a client frees results only by confirming them in a later write. A write
+ * that confirms all earlier results of its session is accepted, if its own result is no larger than those
+ * together.
  */
 export function refuseResult(
   { store, limits, chain }: Replica,

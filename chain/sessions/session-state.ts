@@ -4,7 +4,10 @@ import { DirtySessions } from './dirty-sessions.ts'
 
 /** What a head knows of client sessions, beyond the results in its store. */
 interface ClientSessions {
-  /** The index of dirty entries. Read it through `dirtySessionsOf`, which updates it. */
+  /**
+   * What uncommitted entries do to client sessions. Read it through `dirtySessionsOf`, which first brings it
+   * up to date.
+   */
   readonly dirty: DirtySessions
   /** When the head last received a request of each session. */
   readonly heard: Map<SessionId, Millis>

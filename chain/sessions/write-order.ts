@@ -26,10 +26,11 @@ export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | n
 }
 
 /**
- * Refuses a write unless every write that must precede it has been executed here.
+ * Refuses a write unless all writes that the client wants before it have been executed by this chain.
  *
- * A dropped result does not count as executed, and neither does the entry of a `settle`. In both cases the
- * client may have resent the earlier write under a new number, and it may still arrive.
+ * An earlier write does not count as executed if its result is no longer stored. Nor does it count if its
+ * result is `WRONG_CHAIN`, which a `settle` command records for a write that never arrived. In both cases the
+ * client may have sent that write again under a new number, and it may still arrive.
  *
  * @param resultOf - returns the logged result of a request of the same session, or null if there is none.
  */

@@ -1,7 +1,10 @@
 /**
- * Ownership of slots (ARCHITECTURE §3.4). The configuration decides which chain owns a slot, with one
- * exception. After a chain has appended the entry that gives up slots, no chain writes them until a new
- * configuration names their owner. Writes wait for that configuration here. Reads continue (`slot-reads.ts`).
+ * Decides which slots this chain owns (ARCHITECTURE §3.4). A slot is a group of keys with the same hash, and
+ * can move from one chain to another.
+ *
+ * The configuration names the owner of each slot, with one exception. Near the end of a move, the old chain
+ * appends an entry that *gives up* the slots. From then on, no chain writes them until a new configuration
+ * names their owner. Writes wait here for that configuration. Reads continue (`slot-reads.ts`).
  */
 
 import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
@@ -16,7 +19,10 @@ import type { Replica } from '../state.ts'
 import { GIVEN_KEY, type GivenUp, recordOf, STATE_KEY, slotOfStored, slotStateOf } from './slot-records.ts'
 import { committedVersion } from './version-clock.ts'
 
-/** Returns the record by which this chain gives up slots; null if that move has already ended. */
+/**
+ * Decodes the stored record which says that this chain has stopped writing the slots that move to another
+ * chain. Returns null if there is no record, or if it is left from a move that has ended.
+ */
 function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
   if (record === null || config?.moving?.from !== chain) return null
   const given = recordOf<GivenUp>(record.value)
@@ -26,7 +32,10 @@ function givenUp({ config, chain }: Replica, record: { readonly value: Uint8Arra
 export const cleanGiven = (replica: Replica): GivenUp | null =>
   replica.config?.moving?.from === replica.chain ? givenUp(replica, replica.store.get(GIVEN_KEY)) : null
 
-/** Returns the record by which this chain gives up slots, also if its entry has not committed. */
+/**
+ * Returns the record which says that this chain has stopped writing the slots that move to another chain, or
+ * null. It also finds a record that has not committed yet.
+ */
 export function newestGiven(replica: Replica): GivenUp | null {
   if (replica.config?.moving?.from !== replica.chain) return null
   const dirty = replica.log.newestDirtyVersion(GIVEN_KEY)
@@ -37,7 +46,10 @@ export function newestGiven(replica: Replica): GivenUp | null {
 type Command = ReadCommand | WriteCommand
 const isOf = (given: GivenUp, key: Key): boolean => rangesHave(given.slots, slotOf(key))
 
-/** Whether a command names a slot that this chain gives up, also if that entry has not committed. */
+/**
+ * Whether a command uses a key that is moving to another chain, and that this chain has already stopped
+ * writing. This is true as soon as the entry that stops the writes is in the log, committed or not.
+ */
 export function touchesGiven(replica: Replica, command: Command): boolean {
   const given = newestGiven(replica)
   if (given === null) return false
@@ -45,11 +57,14 @@ export function touchesGiven(replica: Replica, command: Command): boolean {
 }
 
 /**
- * Returns the version for a read of slots that this chain is giving up, or null if the read must wait.
+ * Returns the version to report for a read of keys that this chain is handing over to another chain. Returns
+ * null if the read must wait for the next configuration.
  *
- * The read counts as made just before the entry that gives up the slots. So a client that watches for changes
- * from that version still sees that entry. A scan has no such version. Once that entry has committed, neither
- * has a read that also names other slots.
+ * The read counts as made just before the entry that gives up the keys' slots. So a client that then watches
+ * for changes from that version sees that entry, and learns of the move.
+ *
+ * A scan always gets null. Once that entry has committed, so does a read that also names keys which stay
+ * here, because those keys may have changed since.
  */
 function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
   const given = newestGiven(replica)
@@ -59,7 +74,10 @@ function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
   return asSeq(versionGiven(replica) - 1)
 }
 
-/** Returns the version of the entry that gave up the slots. No key in those slots has a higher version. */
+/**
+ * Returns the version of the entry with which this chain stopped writing the slots that move to another
+ * chain. No key in those slots has a higher version here.
+ */
 export const versionGiven = (replica: Replica): Seq =>
   replica.store.get(GIVEN_KEY)?.version ?? committedVersion(replica)
 
@@ -102,8 +120,9 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, c
 }
 
 /**
- * Returns the version that a read of the clean store reports. Returns null if the read was refused because of
- * its slots, or waits for the next configuration or for a reply from the target chain.
+ * Checks that this chain may answer for the slots of a read, and returns the version that the reply reports.
+ * Returns null if it may not. The read was then refused, or it waits for the end of a slot move or for a
+ * confirmation from the chain that takes the slots over.
  */
 export function versionToRead(
   replica: Replica,
@@ -124,8 +143,9 @@ export function versionToRead(
 }
 
 /**
- * Whether this chain has copied all these slots, and only waits for the configuration that makes it their
- * owner. The client may have seen that configuration first, so a redirect would only send it here again.
+ * Whether this chain is about to own all these keys: it has finished copying the slots that move here, and
+ * only the new configuration is missing. A request for such keys should wait. The client may have seen the
+ * new configuration first, so a redirect would only send it here again.
  */
 export function areToCome({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
   const move = config?.moving
@@ -151,8 +171,8 @@ export function ownKeys(replica: Replica): ((key: Key) => boolean) | null {
 }
 
 /**
- * Counts the committed keys in this chain's slots. Returns null while a slot move has left an unknown number
- * of other keys.
+ * Counts the committed keys that this chain owns. Returns null while the cleanup after a slot move is
+ * unfinished, because the store then holds an unknown number of other chains' keys.
  */
 export function ownKeyCount({ config, store }: Replica): number | null {
   if (config === null || !hasMoves(config)) return store.keyCount

@@ -17,7 +17,10 @@ import type { Replica } from '../state.ts'
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
 
-/** Sends one query for the reads of this iteration. Its reply also covers all earlier reads. */
+/**
+ * Asks the chain that takes over our slots to confirm that it has not written them yet, if new reads wait for
+ * that. One query serves all reads that have arrived so far.
+ */
 export function askIfUnwritten(replica: Replica, out: Outbox): void {
   const { slots, parked } = replica
   if (!parked.some(({ query = 0 }) => query > slots.queries)) return
@@ -26,7 +29,8 @@ export function askIfUnwritten(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Sends the newest query, if reads wait for it. Each tick repeats it, because it may be lost or unanswered.
+ * Sends the newest query to the chain that takes over our slots, if reads still wait for its reply. The query
+ * is sent again at each timer tick, because it may be lost or get no answer.
  */
 export function sendSlotsQuery({ config, slots, parked }: Replica, out: Outbox): void {
   if (config?.moving === undefined || !parked.some(({ read }) => read !== undefined)) return
@@ -35,8 +39,9 @@ export function sendSlotsQuery({ config, slots, parked }: Replica, out: Outbox):
 }
 
 /**
- * Confirms that the move is unfinished. If it has ended, there is no reply: the sender will soon get the new
- * configuration.
+ * At the chain that receives slots, confirms to the old owner that the move has not ended, so that the old
+ * owner may still answer reads of them. If the move has ended, there is no reply, because the sender will
+ * soon get the new configuration.
  */
 export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery, out: Outbox): void {
   const { epoch, query } = asked
@@ -47,8 +52,9 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
 }
 
 /**
- * Answers the reads of a confirmed query. The epoch must match, because each incarnation of a server numbers
- * its queries from 1.
+ * Answers the waiting reads after the chain that takes over our slots has confirmed that it has not written
+ * them. A reply for another epoch is ignored. Query numbers start again at 1 after a restart, so an old reply
+ * could match a new query.
  */
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
   if (epoch !== replica.config?.epoch) return

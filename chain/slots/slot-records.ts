@@ -9,51 +9,63 @@ import type { ChainId, Epoch, Key, Position, Seq } from '../../protocol/ids.ts'
 import { type SlotRange, slotOf } from '../../protocol/slots.ts'
 
 /**
- * The key of the record of slots that the chain has given up, until a configuration gives them to another
- * chain.
+ * The internal key of the `GivenUp` record. That record says that this chain has stopped writing some slots,
+ * because they are moving to another chain.
  */
 export const GIVEN_KEY = asReserved('sg')
-/** Holds the `SlotState` of the chain. */
+/** The internal key under which a chain stores its progress in slot moves (`SlotState`). */
 export const STATE_KEY = asReserved('ss')
 
-/** The record with which a chain gives up slots. Its entry counts as a write of every key in those slots. */
+/**
+ * The record with which a chain stops writing slots that move to another chain. Its entry is treated like a
+ * write of every key in those slots.
+ */
 export interface GivenUp {
-  /** The number of the move. The record counts only until a configuration says that this move has ended. */
+  /**
+   * The number of the slot move that this record belongs to. The record is ignored once a configuration says
+   * that this move has ended.
+   */
   readonly move: number
   readonly to: ChainId
   readonly slots: readonly SlotRange[]
-  /** The position of the entry. */
+  /** The position of the log entry that has written this record. */
   readonly at: Position
 }
 
 export interface SlotState {
   /**
-   * The number of the last move after which all keys of other chains have been deleted. It is negative if the
-   * keys of an aborted copy must be deleted.
+   * The number of the last slot move whose cleanup is complete, so that no keys of other chains are left in
+   * the store. It is negative if a copy was aborted, and its keys must still be deleted.
    */
   readonly swept: number
-  /** The version minus the seq of every entry from this record on (see `Entry`). */
+  /**
+   * The offset that is added to an entry's seq to get its version, from this record on. It keeps the versions
+   * of keys that came from another chain from decreasing (see `Entry`).
+   */
   readonly shift: number
   readonly copy: SlotCopy | null
 }
 
-/** The progress of copying slots from the source chain. */
+/** How far this chain has come in copying the slots that it takes over from another chain (the source). */
 export interface SlotCopy {
   readonly move: number
   readonly from: ChainId
   readonly slots: readonly SlotRange[]
-  /** Everything up to this position in the source's log was copied, for the keys up to `after`. */
+  /**
+   * A position in the log of the chain that is being copied. For the keys up to `after`, the copy includes
+   * all writes up to this position.
+   */
   readonly upTo: Position
   readonly after: Key | null
   readonly hasAll: boolean
-  /** Number of the copied keys that clients will see. */
+  /** How many keys have been copied, not counting internal keys such as the fields of a hash. */
   readonly keys: number
   /**
-   * The source's epoch when it sent the last page, after giving up the slots. Null while more pages may
-   * follow.
+   * Null until the copy is complete. Then it is the epoch in which the old owner of the slots sent its last
+   * page, after it had stopped writing them.
    */
   readonly wholeIn: Epoch | null
-  /** An upper bound for the source's versions in these slots. */
+  /** No key in these slots has a higher version at the chain that they are copied from. */
   readonly version: Seq
 }
 
@@ -84,8 +96,8 @@ export const slotStateOf = (record: { readonly value: Uint8Array } | null): Slot
   record === null ? NO_STATE : recordOf<SlotState>(record.value)
 
 /**
- * If this entry moves slots to or from another chain, returns the link to that chain's changefeed. Otherwise
- * returns null.
+ * If this entry hands slots over to another chain, or completes their copy from one, returns that other chain
+ * for changefeed clients. Otherwise returns null.
  */
 export function feedMoveAt({ writes, copied }: Entry): FeedMove | null {
   const last = writes.at(-1)

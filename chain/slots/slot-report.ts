@@ -12,7 +12,10 @@ import type { Replica } from '../state.ts'
 import { cleanGiven, newestGiven } from './slot-owner.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
 
-/** Flushes this replica's part of a move to the disk, once that part is complete. */
+/**
+ * Makes this replica's share of a slot move durable, once it is complete. At the receiving chain, that is all
+ * copied keys. At the old owner, it is the log up to the entry that gives up the slots.
+ */
 export function keepSlots(replica: Replica, out: Outbox): void {
   const { slots } = replica
   // Rule: deleted-before-durable
@@ -30,8 +33,9 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   if (config?.moving === undefined || !replica.serving) return undefined
   const { number: move, from } = config.moving
   if (from === replica.chain) {
-    // With a synced log, the report need not wait for the commit. Otherwise it must, because a store has only
-    // clean entries.
+    // If the write-ahead log is synced to the disk, the entry that gives up the slots is safe there even
+    // before it commits. Otherwise only a flush of the store makes it safe, and the store holds only
+    // committed entries.
     const given = isSynced ? newestGiven(replica) : cleanGiven(replica)
     const isHere = given !== null && given.at.seq <= Math.max(replica.walDurable, log.commit.seq)
     return isHere ? { move, epoch: config.epoch } : undefined
@@ -42,7 +46,10 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
   return { move, epoch: copy.wholeIn, version: copy.version }
 }
 
-/** Returns the move that this replica reports to the manager, once its part is on the disk. */
+/**
+ * Returns the slot move to report to the manager as ready, or undefined until this replica has its data for
+ * the move on the disk.
+ */
 export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
   if (kept === null) return undefined
   const { isOnDisk, ...took } = kept
@@ -50,7 +57,10 @@ export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
   return isOnDisk ? took : undefined
 }
 
-/** Notes that the store has been flushed with this replica's part of a move. */
+/**
+ * Called when a flush of the store has completed. If it was the last pending flush, this replica's data for
+ * the slot move is now on the disk.
+ */
 export function onSlotsFlushed({ slots, flushesPending }: Replica): void {
   if (flushesPending === 0 && slots.kept !== null) slots.kept.isOnDisk = true
 }

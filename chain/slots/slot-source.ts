@@ -1,6 +1,7 @@
 /**
- * The source's side of a slot move. The head sends the pages that the target's head requests, and appends the
- * entry that gives up the slots.
+ * Moves slots (groups of keys) away from this chain, the *source*, to another chain, the *target*. The head
+ * sends the pages of keys that the target's head requests. When the target has caught up, the head appends an
+ * entry that *gives up* the slots: it accepts no more writes to them.
  */
 import { lastMoveOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
@@ -18,7 +19,10 @@ import { committedVersion } from './version-clock.ts'
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
-/** Most keys of the store that one request scans. Most of them may be in other slots. */
+/**
+ * Most keys that one request of a slot move scans in the store. The limit counts scanned keys and not sent
+ * keys, because most keys may be in slots that do not move.
+ */
 const KEYS_LOOKED_AT = 512
 /** Approximate size of one item without its key and value. */
 const ITEM_BYTES = 32
@@ -27,15 +31,16 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   const move = replica.config?.moving
   if (!isHead(replica) || !replica.serving || replica.config === null) return
   if (move === undefined && lastMoveOf(replica.config) < message.move) {
-    // The target has received the move's configuration before this head. Hold the request until it arrives
-    // here.
+    // The chain that asks for the slots has learned of the move before this head has. Hold its request until
+    // the configuration that starts the move arrives here.
     replica.slots.heldRequest = { from, message }
     return
   }
   if (move === undefined) return
   if (move.number !== message.move || move.from !== replica.chain || move.to !== message.chain) return
-  // A repeated first request must not advance the position, because the target may still accept the first
-  // reply.
+  // Remember how far the other chain has copied, so that the log keeps the later entries. Its first request
+  // has no position, and starts at our commit point. A retry of that request must not advance the position,
+  // because the other chain may still accept the first reply.
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
   const given = newestGiven(replica)
@@ -61,7 +66,10 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
 const isNotBefore = (position: Position, entry: Position): boolean =>
   position.epoch >= entry.epoch && position.seq >= entry.seq
 
-/** Returns an empty last page, for a target that has everything and only checks that this is still so. */
+/**
+ * Returns an empty page that is marked as the last one of a slot move. It answers a chain that has already
+ * copied everything, and only asks again to check that its copy is still complete.
+ */
 const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upTo: Position): SlotsPage => ({
   type: 'slots-page',
   epoch: replica.config?.epoch ?? upTo.epoch,
@@ -76,8 +84,8 @@ const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upT
 })
 
 /**
- * Answers the request that waited for a configuration, or for the commit of the entry that gives up the
- * slots.
+ * Answers the page request of a slot move that this head had put aside. The request waited for the
+ * configuration that starts the move, or for the commit of the entry that stops writes to the slots.
  */
 export function answerHeldRequest(replica: Replica, out: Outbox): void {
   const { heldRequest } = replica.slots
@@ -98,9 +106,12 @@ function giveUp(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Builds a page: the changes since the last page and, if those reach the commit point, the next keys. The
- * clean store is exactly at the commit point. So the copy is consistent after each page, and a deleted key
- * does not reappear.
+ * Builds the next page for the chain that copies slots from this one. The page first has the new writes to
+ * keys that were already copied. If it includes all such writes up to the commit point, it also has the next
+ * keys from the clean store.
+ *
+ * The clean store is exactly at the commit point too. So the copy is consistent after each page, and a
+ * deleted key does not reappear.
  */
 function pageFor(
   replica: Replica,

@@ -5,14 +5,23 @@ import type { Replica } from '../state.ts'
 
 /** A replica's state for slot moves (see `slot-target.ts` and `slot-source.ts`). */
 interface SlotWork {
-  /** A request from the target's head that waits for a configuration, or until the slots are given up. */
+  /**
+   * A request for a page of keys, from the chain that takes over slots from this one. It waits for the
+   * configuration that starts the move, or for the commit of the entry that stops writes to the slots.
+   */
   heldRequest: {
     readonly from: ServerId
     readonly message: Extract<ChainMessage, { type: 'slots-request' }>
   } | null
-  /** The target chain of this move no longer needs the entries up to this seq. */
+  /**
+   * How far the chain that takes over slots in this move has copied our log. The entries after `upTo` must
+   * stay in memory for it.
+   */
   copied: { readonly move: number; readonly upTo: Seq } | null
-  /** The newest page request to the source in this epoch. `isOpen` is true until its reply arrives. */
+  /**
+   * The newest request for a page of keys that this head has sent, in this epoch, to the chain whose slots it
+   * takes over. `isOpen` is true until the reply arrives.
+   */
   pageRequest: {
     readonly id: number
     readonly askedAt: Millis
@@ -21,23 +30,34 @@ interface SlotWork {
     readonly broughtKeys: boolean
   } | null
   /**
-   * The progress of deleting other chains' keys after the move `ended`. `upTo` is the last key that was
-   * scanned.
+   * The progress of the cleanup after a slot move, which deletes the keys that belong to other chains.
+   * `ended` is the number of that move. `upTo` is the last key that was scanned.
    */
   sweep: {
     readonly ended: number
     readonly upTo: Key | null
     readonly isOver: boolean
-    /** The log's last seq after the last step. If the log has grown since, clients are writing. */
+    /**
+     * The log's last seq after the previous cleanup step. If the log has grown since, clients are writing.
+     */
     readonly last: Seq
     /** Whether the last step has appended deletions. */
     readonly hasDeleted: boolean
   } | null
-  /** The move for which this replica has its complete part, and whether that part is on its disk. */
+  /**
+   * Set once this replica has all data that it must keep for a slot move. `isOnDisk` says whether that data
+   * is durable, so that the move may be reported to the manager.
+   */
   kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
-  /** The number of the last query for reads of slots that were given up. */
+  /**
+   * The number of the last query that asked the chain which takes over our slots whether it has written them
+   * yet (`slot-reads.ts`).
+   */
   queries: number
-  /** The cached shift at the commit point (`version-clock.ts`), or null if it must be read from the store. */
+  /**
+   * The cached difference between version and seq at the commit point (see `version-clock.ts`), or null if it
+   * must be read from the store.
+   */
   cleanShift: number | null
 }
 
@@ -58,8 +78,9 @@ export const newSlotWork = (): SlotWork => ({
 })
 
 /**
- * Returns the seq after which the target of a slot move still needs entries, or null if there is no such
- * move. Without those entries the copy would have to restart, and under steady writes it would never finish.
+ * Returns the seq up to which another chain has copied the slots that it takes over from this one, or null if
+ * no slots are moving away. The log must keep the later entries. Otherwise the copy would have to restart,
+ * and under steady writes it would never finish.
  */
 export function copiedUpTo({ slots: { copied }, config }: Replica): Seq | null {
   return copied !== null && copied.move === config?.moving?.number ? copied.upTo : null

@@ -1,7 +1,8 @@
 /**
- * The target's side of a slot move (ARCHITECTURE §3.4). Its head requests pages from the source's head, and
- * appends each page as one entry, together with the progress of the copy. So a new head can continue from
- * there. Clients see none of these keys until the configuration gives the slots to this chain.
+ * Moves slots (groups of keys) to this chain, the *target*, from another chain, the *source* (ARCHITECTURE
+ * §3.4). The head requests pages of keys from the source's head. It appends each page as one entry, together
+ * with the progress of the copy, so that a new head can continue after a failure. Clients see none of these
+ * keys until the configuration gives the slots to this chain.
  */
 import { hasMoves, lastMoveOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
@@ -27,7 +28,10 @@ import { newestShift } from './version-clock.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
-/** The head requests no page while this many bytes are dirty, so that there is room for clients' writes. */
+/**
+ * While slots are copied to this chain, the head requests no further page of keys if this many bytes are
+ * uncommitted. That leaves room for clients' writes.
+ */
 const DIRTY_BYTES_MAX = 4 * 1024 * 1024
 /**
  * One step deletes at most this many keys of other chains, because clients' writes wait behind the deletions.
@@ -46,12 +50,14 @@ export function askForSlots(replica: Replica, out: Outbox): void {
   if (config === null || move?.to !== replica.chain || !isHead(replica) || !replica.serving) return
   const waits = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
   if ((slots.pageRequest?.isOpen === true && waits) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
-  // Only one page of keys is uncommitted at a time, so the copy slows down when clients keep the servers
-  // busy. Pages with only changes do not wait, because the source may commit changes faster than that.
+  // After a page with new keys, wait until that page has committed. So the copy slows down when clients keep
+  // the servers busy. Do not wait after a page that only updates keys which were already copied, or the copy
+  // might never catch up with the other chain's writes.
   if (slots.pageRequest?.broughtKeys === true && log.isDirty(STATE_KEY)) return
   const { swept, copy } = newestState(replica)
   if (swept !== lastMoveOf(config)) return
-  // Once the copy is complete, ask only now and then, to notice if the source has moved to another epoch.
+  // The copy is complete, so ask only once per `retryMs`. The replies show whether the chain that the slots
+  // come from has changed its epoch since.
   if (copy?.wholeIn != null && waits) return
   // A repeated request keeps its number. Otherwise, on a link slower than the retry interval, every reply
   // would be outdated.
@@ -106,7 +112,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
     keys: (state.copy?.keys ?? 0) + newKeys(replica, page),
     wholeIn,
   }
-  // After the last page, every new version must be greater than all versions of the source in these slots.
+  // After the last page, raise the offset between seqs and versions. Every new write must get a higher
+  // version than the copied keys had in their old chain.
   // Rule: versions-go-back
   const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
   writeState(replica, { ...state, shift, copy }, page.items, out)
@@ -114,8 +121,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
 }
 
 /**
- * Returns how many keys that clients will see this page adds. The number is negative if it deletes more than
- * it adds.
+ * Returns by how much this page of copied keys changes the number of keys, not counting internal keys. The
+ * result is negative if the page deletes more keys than it adds.
  */
 function newKeys(replica: Replica, { items }: SlotsPage): number {
   let count = 0
@@ -154,7 +161,8 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     return
   }
   if (endsItsWork(replica)) return
-  // Wait until copied keys, and writes from before the slots were given up, have reached the store.
+  // The cleanup scans only committed keys. So wait until the uncommitted entries of the move have committed:
+  // the pages of copied keys, or the entry that stopped writes to the slots and all writes before it.
   if (log.isDirty(STATE_KEY) || log.isDirty(GIVEN_KEY)) return
   const state = newestState(replica)
   const ended = lastMoveOf(config)
@@ -166,8 +174,9 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     slots.sweep = null
     return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
   }
-  // Only the configuration decides what to delete. Until it names a new owner, this chain has the only copy
-  // of slots that it has given up.
+  // Delete only keys whose slots the configuration does not list for this chain. It is not enough that the
+  // chain has stopped writing a slot: until a configuration names a new owner, the keys here are the only
+  // valid copy.
   // Rule: deleted-before-moved
   const owned = config.slots
   const isForeign = ({ key }: StoredItem) => {
@@ -187,8 +196,9 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Returns the next keys to delete, and the last key scanned, which is null at the end of the store. While no
- * client writes, a search that finds nothing continues until its budget is spent.
+ * Scans the store for keys that belong to other chains. Returns those keys, and the last key scanned, which
+ * is null at the end of the store. It scans one page. If that page has no such key and no client is writing,
+ * it scans further pages until its budget is spent.
  */
 function search(
   replica: Replica,
@@ -209,8 +219,9 @@ function search(
 }
 
 /**
- * Runs the next cleanup step without waiting for a tick, if the last step has committed and no client has
- * written since. Larger steps would delay the server's other chains. Called when an iteration ends.
+ * Speeds up the deletion of other chains' keys while this chain is idle. It runs the next step without
+ * waiting for the timer, if the last step has committed and no client has written since. Making the steps
+ * larger instead would delay the server's other chains.
  */
 export function sweepWhileIdle(replica: Replica, out: Outbox): void {
   const { slots, log } = replica

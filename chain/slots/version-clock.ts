@@ -9,7 +9,7 @@ import { asSeq, type Position, type Seq } from '../../protocol/ids.ts'
 import type { Replica } from '../state.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
 
-/** The shift at the commit point. */
+/** Returns the *shift* at the commit point: the offset that is added to an entry's seq to get its version. */
 function cleanShift({ slots, store }: Replica): number {
   if (slots.cleanShift !== null) return slots.cleanShift
   slots.cleanShift = slotStateOf(store.hasParts ? store.get(STATE_KEY) : null).shift
@@ -17,15 +17,18 @@ function cleanShift({ slots, store }: Replica): number {
 }
 
 /**
- * Takes the shift from the entry at the commit point, if the log has it. Otherwise it is read from the store
- * later.
+ * Updates the cached offset between seqs and versions from the entry at the commit point. If the log no
+ * longer has that entry, the offset is read from the store when it is next needed.
  */
 export function resetCleanShift({ slots, log }: Replica): void {
   const entry = log.entryAt(log.commit.seq)
   slots.cleanShift = entry === null ? null : (entry.shift ?? 0)
 }
 
-/** The shift of the newest entry, dirty or not, and so of the next one. */
+/**
+ * Returns the offset between seq and version (the *shift*) of the newest entry, dirty or not. The next entry
+ * gets the same offset.
+ */
 export function newestShift(replica: Replica): number {
   const { log } = replica
   if (log.dirtyCount === 0) return cleanShift(replica)
@@ -38,8 +41,9 @@ export const committedVersion = (replica: Replica): Seq => asSeq(replica.log.com
 export const lastVersion = (replica: Replica): Seq => asSeq(replica.log.last + newestShift(replica))
 
 /**
- * Converts a client's version to a log position: that of the newest entry whose version is not higher. The
- * seq is below the log's base if the log no longer has the entries after it.
+ * Converts a position that a client has sent, which counts in versions, to a position in the log, which
+ * counts in seqs. The result is the newest entry whose version is not higher. If the log has already dropped
+ * entries that follow it, the returned seq is below `log.base`.
  */
 export function positionAt(replica: Replica, { epoch, seq: version }: Position): Position {
   const { log } = replica

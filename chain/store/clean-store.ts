@@ -76,7 +76,8 @@ export interface CleanStore {
   scan(options: ScanOptions): StoredItem[]
   /**
    * Applies a committed entry, and moves `meta.applied` to it. Entries arrive in seq order. A write that is
-   * older than the stored version of its key is skipped, so entries may be applied over a fuzzy snapshot.
+   * older than the stored version of its key is skipped. So entries may be applied on top of a snapshot whose
+   * pages were read at different times.
    */
   apply(entry: Entry): void
   /**

@@ -4,7 +4,10 @@ import { NO_EPOCH, NO_SEQ, type Position, type Seq } from '../../protocol/ids.ts
 
 /** Number of entries that are packed together. */
 export const KEPT_TOGETHER = 128
-/** A larger group is not packed, because it consists mostly of values, which packing would only copy. */
+/**
+ * A group of old log entries is encoded into one buffer only if it has at most this many bytes. A larger
+ * group consists mostly of values, so encoding it would copy much and save little.
+ */
 const PACKED_BYTES_MAX = KEPT_TOGETHER * 4096
 
 /**

@@ -1,5 +1,6 @@
-// The clean store as plain data, for the simulator, the teaching page and clusters without a disk. Its parts
-// (ordered keys, expiry index, session table) also serve the overlay of the store on disk.
+// A clean store that keeps everything in memory, for the simulator, the teaching page and clusters without a
+// disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
+// that it has not written to the disk yet.
 import { OPERATORS } from '../../protocol/access.ts'
 import { isReserved } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
@@ -282,8 +283,8 @@ export class SessionTable {
   }
 
   /**
-   * Applies an entry's changes to sessions that have not seen it yet, and calls `onTouched` for each changed
-   * session.
+   * Applies an entry's changes to client sessions, and calls `onTouched` for each changed session. It skips a
+   * session that already includes this entry, as one from a snapshot may.
    */
   apply(entry: Entry, onTouched?: (session: SessionId) => void): void {
     const { seq, origin, sessions } = entry

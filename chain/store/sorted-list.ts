@@ -1,4 +1,7 @@
-/** A run with more items than this is split in two. */
+/**
+ * `SortedList` keeps its items in short sorted arrays, called runs. A run with more items than this is split
+ * in two.
+ */
 const RUN_ITEMS_MAX = 512
 
 /**
@@ -7,7 +10,7 @@ const RUN_ITEMS_MAX = 512
  */
 export class SortedList<Item> {
   readonly #isBefore: (a: Item, b: Item) => boolean
-  /** No run is empty. */
+  /** The items in order, split into short arrays. None of the arrays is empty. */
   #runs: Item[][] = []
 
   constructor(isBefore: (a: Item, b: Item) => boolean) {

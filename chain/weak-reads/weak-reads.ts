@@ -1,7 +1,10 @@
 /**
- * Eventual and bounded reads (CRAQ §2.4) show what this replica knows, committed or not, within a bound, and
- * never less than the client has already seen. A key that is past its time is stale data like any other: it
- * is shown until its deletion arrives, and only `bounded-age` limits for how long.
+ * Eventual and bounded reads (CRAQ §2.4), here called *weak* reads. They return the newest version that this
+ * replica has and that the read's bound allows, committed or not. They never return an older state than the
+ * client has already seen.
+ *
+ * An expired key is treated like any other stale data: it is returned until its deletion arrives. Only a
+ * `bounded-age` read limits for how long.
  */
 import { type Consistency, isExpired, type ReadOptions, type Versioned } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Seq } from '../../protocol/ids.ts'
@@ -17,12 +20,18 @@ import { isHead, isLeaseValid, type Replica, selfMember } from '../state.ts'
 
 declare module '../state.ts' {
   interface Extensions {
-    /** Weak reads whose client has seen more than this replica has. */
+    /**
+     * Eventual and bounded reads that wait for this replica to catch up, because their client has already
+     * seen a newer version.
+     */
     behindReads: WaitingRead[]
   }
 }
 
-/** Answers a weak read, or lets it wait until this replica has what its client has seen. */
+/**
+ * Answers an eventual or bounded read. If the client has already seen a newer version than this replica has,
+ * the read waits until the replica has caught up.
+ */
 export function onWeakRead(replica: Replica, read: ClientRead, out: Outbox): void {
   const waiting = waitingReadOf(replica, read)
   if (holdsToken(replica, read.options.atLeast)) weakRead(replica, waiting, out)
@@ -30,9 +39,12 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: Outbox): voi
 }
 
 /**
- * Whether this replica has everything that a client with this session token has seen. A token is a seq, and a
- * seq may be given twice (trap 6), so only a replica that cannot have been deposed may count its dirty
- * entries.
+ * Whether this replica has every write that the client has seen. `atLeast` is the highest version that the
+ * client has seen.
+ *
+ * Dirty entries count only if this replica is certainly still a member. After a failover, the same seq may be
+ * given to another write (docs/PROTOCOL.md, trap 6). So a removed replica could have a dirty entry with the
+ * right number but the wrong content.
  */
 export function holdsToken(replica: Replica, atLeast: Seq): boolean {
   if (atLeast <= committedVersion(replica)) return true
@@ -40,13 +52,17 @@ export function holdsToken(replica: Replica, atLeast: Seq): boolean {
   return atLeast <= lastVersion(replica) && isLeaseValid(replica) && selfMember(replica)?.serving === true
 }
 
-/** Shows what this replica knows, within the bound that was asked for (CRAQ §2.4). */
+/**
+ * Answers an eventual or bounded read with the newest versions that its bound allows, committed or not (CRAQ
+ * §2.4).
+ */
 export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void {
   const { command, options } = read
   const { consistency } = options
   if (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
     return readStrongly(replica, read, out)
-  // Only a strong read of slots that are given up names a version at which it is true.
+  // If the keys are moving to another chain, use a strong read. That chain may already have written them, and
+  // only the strong read checks this, so only it can report a correct version.
   if (touchesGiven(replica, command) && options.atLeast <= committedVersion(replica))
     return strongRead(replica, read, out)
   if (refusedForSlots(replica, read, out)) return
@@ -65,14 +81,18 @@ export function weakRead(replica: Replica, read: WaitingRead, out: Outbox): void
   out.reply(read.request, { type: 'values', values, committed, at })
 }
 
-/** Turns a read whose bound this replica cannot keep into a strong one. */
+/**
+ * Handles a bounded read as a strong read, because this replica cannot guarantee that its data is as fresh as
+ * the read requires.
+ */
 function readStrongly(replica: Replica, read: WaitingRead, out: Outbox): void {
   if (read.options.atLeast <= committedVersion(replica)) return strongRead(replica, read, out)
-  // Fewer entries have committed here than this client has seen.
+  // A strong read returns only committed data, but the client has already seen a newer version. Wait until
+  // that version has committed here.
   replica.behindReads.push(read)
 }
 
-/** Whether one of the values has been past its time for longer than the read allows. */
+/** Whether this is a `bounded-age` read, and one of its values expired more than `maxAgeMs` ago. */
 const isTooOld = (
   replica: Replica,
   consistency: Consistency,
@@ -81,7 +101,10 @@ const isTooOld = (
   consistency.type === 'bounded-age' &&
   values.some((value) => isExpired(value, asMillis(replica.wallMs - consistency.maxAgeMs)))
 
-/** Returns the newest dirty version that the bound allows; null if the clean one must be shown. */
+/**
+ * Returns the newest dirty version of a key that the read's consistency allows, or null if the read must
+ * return the clean version.
+ */
 function visibleDirty(
   replica: Replica,
   key: Key,
@@ -90,12 +113,15 @@ function visibleDirty(
   const versions = replica.log.dirtyVersions(key)
   if (versions === null) return null
   let count = withinBound(replica, versions, consistency)
-  // A client is shown again what it has seen, whatever the bound.
+  // Never return an older version than the client has already seen, even if the read's bound would allow
+  // fewer dirty versions.
   while ((versions[count]?.version ?? Number.POSITIVE_INFINITY) <= atLeast) count++
   return versions[count - 1] ?? null
 }
 
-/** Counts the dirty versions of a key, oldest first, that may be shown. */
+/**
+ * Returns how many of a key's dirty versions, counted from the oldest, a read with this consistency may see.
+ */
 function withinBound(replica: Replica, versions: readonly DirtyVersion[], consistency: Consistency): number {
   switch (consistency.type) {
     case 'strong':
@@ -105,7 +131,8 @@ function withinBound(replica: Replica, versions: readonly DirtyVersion[], consis
     case 'bounded-versions':
       return Math.min(consistency.maxVersions, versions.length)
     case 'bounded-age': {
-      // The oldest uncommitted version decides. If its commit is overdue, so are all that follow it.
+      // Check only the age of the oldest dirty version. If it has waited longer than `maxAgeMs` for its
+      // commit, return no dirty version at all, because the newer ones cannot commit before it.
       const oldest = versions[0]
       const young = oldest !== undefined && replica.nowMs - oldest.receivedAt <= consistency.maxAgeMs
       return young ? versions.length : 0
@@ -116,7 +143,8 @@ function withinBound(replica: Replica, versions: readonly DirtyVersion[], consis
 }
 
 /**
- * Whether the predecessor was heard within this time. The head has none, because it is the chain's source.
+ * Whether a message from the predecessor has arrived within the last `maxAgeMs`. The head has no predecessor,
+ * so it needs a valid lease instead.
  */
 function heardWithin(replica: Replica, maxAgeMs: number): boolean {
   if (isHead(replica)) return isLeaseValid(replica)
@@ -162,8 +190,9 @@ function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): bool
 }
 
 /**
- * Gives up reads whose token this replica cannot satisfy. The token names a write that has vanished (trap
- * 19), or this replica lags: another replica may know.
+ * Fails the eventual and bounded reads that have waited too long for a version that their client has seen.
+ * Either this replica lags, and another one may have the version. Or the client saw an uncommitted write that
+ * was later lost (docs/PROTOCOL.md, trap 19).
  */
 export function giveUpBehindReads(replica: Replica, out: Outbox): void {
   const isLate = ({ since, request }: WaitingRead) =>
