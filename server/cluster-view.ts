@@ -10,7 +10,10 @@ import type { Address } from '../protocol/transport.ts'
 import type { DataServerPorts } from './ports.ts'
 
 export class ClusterView {
-  /** Callbacks that get the keys of every request. They are here because every listener calls `refusalOf`. */
+  /**
+   * Callbacks that get the keys of every request, to count the load of each slot. They are in this class
+   * because the requests of all client protocols pass through its `refusalOf`.
+   */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
   readonly protocol: ProtocolTraits
   readonly #clusterId: string
@@ -41,8 +44,9 @@ export class ClusterView {
   }
 
   /**
-   * Updates the map. The two configurations that end a slot move are written together, but arrive one after
-   * the other. Until both have arrived, the map has neither, so that every slot has exactly one owner in it.
+   * Updates the cluster map that clients get. At the end of a slot move, both chains get a new configuration,
+   * and the two arrive here one after the other. The map keeps both old configurations until both new ones
+   * have arrived. So every slot always has exactly one owner in the map.
    */
   #show(): void {
     for (const config of this.#chains.values())
@@ -56,7 +60,10 @@ export class ClusterView {
     return moved !== undefined && other !== undefined && lastMoveOf(other) < moved.number
   }
 
-  /** Whether only one of the two configurations that end a slot move has arrived. */
+  /**
+   * Whether a slot move between two chains has ended, but this server has received the new configuration of
+   * only one of them.
+   */
   get isBetweenMaps(): boolean {
     return this.chains.some((config) => this.#isHalf(config))
   }
@@ -94,8 +101,8 @@ export class ClusterView {
   }
 
   /**
-   * Returns a server's second Redis address, which serves the chains that it does not head, or null if it has
-   * none.
+   * Returns the address of a server's second Redis port, or null if it has none. That port serves the chains
+   * in which the server is not the head.
    */
   redisReplicaAddress(server: ServerId): Address | null {
     const { host = '', replicaPort = 0 } = this.#redis.get(server) ?? {}

@@ -31,7 +31,10 @@ export interface ServerContext {
   readonly ports: DataServerPorts
   /** The configurations and addresses that this server knows. */
   readonly view: ClusterView
-  /** Finishes each iteration of the event loop, and sends the ticks. */
+  /**
+   * Sends the messages and writes the log at the end of each event loop iteration. It also runs the replicas'
+   * timer.
+   */
   readonly iteration: Iteration
   /** Shares the event loop between all clients. */
   readonly scheduler: Scheduler
@@ -41,13 +44,19 @@ export interface ServerContext {
   readonly shares: LinkShares
   /** Decodes what servers and native clients send. */
   readonly incoming: Incoming
-  /** Gathers the messages of an iteration by receiver. */
+  /** Collects the messages of one event loop iteration, and sends them as one batch to each receiver. */
   readonly outgoing: Outgoing
   /** Routes the messages between servers. */
   readonly peers: Peers
-  /** Handles the requests of native clients. Their request ids are positive. */
+  /**
+   * Handles the requests of clients that use Catenary's own (native) protocol. Their request ids are
+   * positive.
+   */
   readonly native: NativeListener
-  /** Handles the requests of this process's other listeners. Their request ids are negative. */
+  /**
+   * Handles requests from inside this process, such as those of the Redis listener. Their request ids are
+   * negative.
+   */
   readonly local: LocalCalls
   /** Decides which clients may answer reads from their caches. */
   readonly delegations: Delegations
@@ -66,7 +75,10 @@ export interface ServerContext {
 
 export interface DataServerOptions {
   readonly id: ServerId
-  /** The first incarnation of this process. */
+  /**
+   * The incarnation with which this process starts. An incarnation is a number that grows with each restart
+   * and each new coordinator session.
+   */
   readonly incarnation: Incarnation
   readonly clusterId: string
   readonly fsync: FsyncPolicy

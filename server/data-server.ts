@@ -57,8 +57,8 @@ export class DataServer implements ServerContext {
   #isClosed = false
 
   /**
-   * Recovers the replicas from the disk. Nothing is served before the coordinators have admitted this
-   * incarnation.
+   * Recovers the replicas from the disk. They serve no client until this run of the server has registered
+   * with the coordinators and has been admitted.
    *
    * @throws if the log cannot be read, or a store cannot be opened.
    */
@@ -136,7 +136,8 @@ export class DataServer implements ServerContext {
     this.options.onStorageFailed(error)
   }
 
-  // Methods that the membership calls. `MembershipServer` documents them.
+  // The methods below pass on what the server learns from the coordinators. The interface `MembershipServer`
+  // documents them.
 
   learnConfig(config: ChainConfig, reason: string | null = null): Promise<void> {
     if (this.#storageError !== null) return DONE

@@ -9,11 +9,11 @@ import type { ReplicaHost } from './hosting/replica-host.ts'
 
 /** No new background work starts once flushing the replicas has taken this long in an iteration. */
 const BACKGROUND_MS = 10
-/** After this many idle ticks, a server ticks less often. */
+/** After this many timer ticks in which no replica had anything to do, the server slows down its timer. */
 const IDLE_TICKS = 8
 /**
- * An idle server's tick interval is this many times longer. A heartbeat must still be sent within `4 *
- * retryMs`.
+ * An idle server's timer runs this many times slower. The factor must stay small enough that a heartbeat is
+ * still sent within `4 * retryMs`.
  */
 const RESTING_FACTOR = 4
 
@@ -41,15 +41,18 @@ export class Iteration {
   }
 
   /**
-   * Whether the replica that is being flushed may still do background work. If not, it is flushed first in
-   * the next iteration. Background work bypasses the scheduler: a thousand connections would leave it a
-   * thousandth of the time, and could write keys faster than it deletes them.
+   * Whether this event loop iteration still has time for background work, such as deleting expired keys. If
+   * not, the replica that asks goes first in the next iteration.
+   *
+   * Background work has this time limit of its own, and does not use the fair scheduler. Among a thousand
+   * connections it would get a thousandth of the time, and clients could write keys faster than it deletes
+   * them.
    */
   get hasTime(): boolean {
     return this.#server.ports.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
   }
 
-  /** Schedules `end` for this iteration, even if no replica was touched. */
+  /** Makes sure that `end` runs at the end of this event loop iteration, even if no replica had an event. */
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
@@ -57,8 +60,9 @@ export class Iteration {
   }
 
   /**
-   * Runs the clients' queued work, and then performs the iteration's effects. If the scheduler has a backlog,
-   * the replicas' pending effects are also performed first, so that replication does not wait for clients.
+   * Ends an event loop iteration. It runs the clients' queued requests, and then sends the messages and
+   * writes the log. If requests are left over from the last iteration, it also sends and writes once before
+   * them, so that replication does not wait for that backlog.
    */
   readonly end = (): void => {
     if (this.#isOver) return
@@ -86,8 +90,9 @@ export class Iteration {
     const touched = this.#touched
     this.#touched = []
     const { durability, log, replicas, peers } = this.#server
-    // Without fdatasync, a record counts as durable once it is written, and this iteration's messages may
-    // report that. So write first.
+    // With this policy the log is never synced, so a record counts as durable once it is written. The
+    // messages that are sent below may already report records as durable. So write the log before sending
+    // them.
     if (durability.policy === 'never') log.write()
     for (const { config } of touched) if (config !== null) replicas.remember(config)
     this.#flushReplicas(touched)
@@ -135,7 +140,7 @@ export class Iteration {
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
     if (native.mapHolders.tick()) this.schedule()
-    replicas.confirmDurable() // includes entries held back for a slow store
+    replicas.confirmDurable() // also what was withheld while a store lagged
     replicas.stepAll({ type: 'tick' })
     if (options.rests === false || !replicas.areIdle) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)

@@ -47,7 +47,7 @@ export interface DataServerPorts {
     readonly configurations: readonly ChainConfig[]
     /** Stores a configuration, which is durable on return. @throws if the disk fails. */
     learn(config: ChainConfig): void
-    /** Whether this server has ever granted a delegation to a client. */
+    /** Whether this server has ever allowed a client to answer reads from its cache (a delegation). */
     readonly delegated: boolean
     /** Sets `delegated`, which is durable on return. @throws if the disk fails. */
     learnDelegated(): void
@@ -73,8 +73,8 @@ export interface Traffic {
 export interface WalEvents {
   onDurable(): void
   /**
-   * Whether the log may block this thread to sync a fast disk, because no request would be delayed. Default:
-   * false.
+   * Whether the log may sync a fast disk directly on the main thread. That blocks the thread, so it is
+   * allowed only when no request would be delayed. Default: false.
    */
   mayBlock?(): boolean
   /** The disk has failed, so nothing more becomes durable. */
@@ -83,7 +83,8 @@ export interface WalEvents {
 
 export interface StoreEvents {
   /**
-   * The store is durable up to `applied`, with this `memberEpoch`, so it no longer needs the log up to there.
+   * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
+   * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
    */
   onFlushed(applied: Position, memberEpoch: Epoch): void
   onFailure(error: Error): void

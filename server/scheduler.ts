@@ -13,23 +13,35 @@
  * time.
  */
 
-/** The time budget of one iteration. No client work starts after it is used up. */
+/**
+ * The time that client requests may take in one event loop iteration. No client work starts after it is used
+ * up.
+ */
 const BUDGET_MS = 20
-/** The time slice of one queue. The queue starts no more pieces after it has run for this long. */
+/**
+ * The time slice of one queue, which usually holds one connection's requests. After it has run for this long,
+ * the queue starts no further work.
+ */
 const SLICE_MS = 5
 /**
- * The longest time that a piece of work may take. Each piece must limit itself, because the scheduler cannot
- * interrupt it.
+ * The longest time that one unit of a client's work (a *piece*) may take. Each piece must limit itself,
+ * because the scheduler cannot interrupt it.
  */
 export const PIECE_MS_MAX = 100
-/** A queue that has been idle runs before the busy queues until it has used this much time. */
+/**
+ * The head start of a queue that has been idle: it runs before the busy queues until it has used this much
+ * time.
+ */
 const CREDIT_MS = 10
 /**
- * After this many short runs, one long run is ignored as an outlier, caused by garbage collection or a busy
- * machine.
+ * A queue whose runs are short gets priority. After this many short runs in a row, one long run does not cost
+ * it that priority, because the cause is probably garbage collection or a busy machine.
  */
 const SHORT_RUNS_TRUSTED = 8
-/** Bytes that the end of an iteration encodes, checksums and writes in a millisecond; a cautious estimate. */
+/**
+ * A cautious estimate of how many bytes the server encodes, checksums and writes in one millisecond. It is
+ * used to charge a client for such work, which happens later, at the end of the event loop iteration.
+ */
 const BYTES_PER_MS = 256 * 1024
 
 export interface SchedulerPorts {
@@ -51,7 +63,10 @@ export interface WorkQueue {
   run(): void
   /** Lets the queue run later, never inside this call. */
   wake(): void
-  /** Adds one piece, and wakes the queue. Pieces run in their order, and before the queue's own `work`. */
+  /**
+   * Adds one function to this queue, and schedules the queue. The added functions run in order, and before
+   * the `work` callback that the queue was created with.
+   */
   add(piece: () => void): void
   /** Waits for the next slice, in an asynchronous task: `if (queue.isOver) await queue.pause()`. */
   pause(): Promise<void>
@@ -59,10 +74,16 @@ export interface WorkQueue {
 
 export class Scheduler {
   readonly #ports: SchedulerPorts
-  /** The queues that have work. In each of the two lists, the last queue runs next. */
+  /**
+   * The queues that have work to do. `#sparse` has those with priority, which were idle and whose last run
+   * was short. `#waiting` has the others. In both lists, the last element runs next.
+   */
   readonly #waiting: Queue[] = []
   readonly #sparse: Queue[] = []
-  /** The time that sparse queues may still use before the other queues run. */
+  /**
+   * How much time the priority queues (`#sparse`: recently idle, with short runs) may still use before the
+   * other queues get their turn.
+   */
   #sparseMs = BUDGET_MS
   #current: Queue | null = null
   /**
@@ -70,7 +91,10 @@ export class Scheduler {
    * busy.
    */
   #virtualMs = 0
-  /** The estimated time of deferred work, from `spend` and `spendBytes`. It is added to the clock. */
+  /**
+   * The estimated time of work that clients have caused but that happens later, such as encoding their
+   * replies. The scheduler adds it to its clock, so that the work counts against the client's time slice.
+   */
   #countedMs = 0
   /** When this iteration's budget ends, or null if no queue has run in it yet. */
   #budgetEndMs: number | null = null
@@ -99,14 +123,17 @@ export class Scheduler {
   }
 
   /**
-   * Charges the running queue for bytes that the end of the iteration will process, such as entries or
-   * replies.
+   * Charges the running queue for the time that these bytes will cost later. For example, log entries and
+   * replies are encoded and written only at the end of the event loop iteration.
    */
   spendBytes(bytes: number): void {
     if (this.#current !== null) this.#countedMs += bytes / BYTES_PER_MS
   }
 
-  /** Runs queues while the budget lasts. The first one of an iteration always runs. */
+  /**
+   * Runs the waiting queues until this event loop iteration's time budget is used up. The first queue of an
+   * iteration always runs, however long it is likely to take.
+   */
   runWaiting(): void {
     while (this.#hasWaiting) {
       if (this.#waiting.length === 0) this.#sparseMs = BUDGET_MS
@@ -167,13 +194,15 @@ export class Scheduler {
     const { lastRunMs } = queue
     if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
     this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
-    // The sparse queues have used up their time. Demote the remaining ones, which may be slow too and would
-    // delay later arrivals.
+    // The priority (sparse) queues have used up their share of the time. Move those that still wait to the
+    // normal list. They may be slow too, and would delay short requests that arrive later.
     if (isSparse && this.#sparseMs <= 0)
       for (const other of this.#sparse.splice(0).reverse()) insert(this.#waiting, other)
     const shareMs = lastRunMs / (this.#waiting.length + 1)
     if (queue.hasWork) this.#enqueue(queue, this.#waiting)
-    // The virtual time must not pass a waiting queue, or idle queues would lose their priority over it.
+    // Advance the virtual time, but not beyond the time that the next waiting queue has used. A queue that
+    // wakes up starts just below the virtual time. If that were higher, the queue would no longer run before
+    // the busy queues.
     const nextMs = this.#waiting.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
     if (nextMs > this.#virtualMs) this.#virtualMs = Math.min(nextMs, this.#virtualMs + shareMs)
   }
@@ -227,7 +256,10 @@ interface QueueOwner {
 }
 
 class Queue implements WorkQueue {
-  /** The time that it has used, on the scale of the scheduler's virtual time. */
+  /**
+   * The time that this queue has used, in the scheduler's virtual time. The queue with the lowest value runs
+   * next.
+   */
   usedMs: number
   lastRunMs = 0
   sliceEndMs = 0
@@ -238,7 +270,10 @@ class Queue implements WorkQueue {
   #isWoken = false
   /** The number of short runs since the last long one. */
   #shortRuns = 0
-  /** Whether the last run, if it was long, followed many short ones. */
+  /**
+   * Whether many short runs came before the last run. If so, the queue keeps its priority even if the last
+   * run was long.
+   */
   #wasOutlier = false
   #pieces: (() => void)[] = []
   /** The index of the first piece that has not run. */
@@ -287,7 +322,8 @@ class Queue implements WorkQueue {
   async pause(): Promise<void> {
     await new Promise<void>((resolve) =>
       this.add(() => {
-        // The task continues after the scheduler has returned, so charge its time slice in advance.
+        // `resolve` lets the paused task continue only after the scheduler has returned, so the scheduler
+        // cannot measure it. Charge a full time slice in advance instead.
         this.#owner.spend(SLICE_MS)
         resolve()
       }),

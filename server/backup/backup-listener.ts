@@ -17,11 +17,17 @@ import { keepWaiting, sizesOf } from '../status/slot-usage.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 import { type ChainHead, encodeItems, encodeJson, ITEMS_BYTES } from './format.ts'
 
-/** Most concurrent backups. While a backup runs, the store's file cannot reuse freed space. */
+/**
+ * Most backups that may run at the same time. They are limited because the store's file cannot reuse freed
+ * space while a backup reads it.
+ */
 const BACKUPS_MAX = 2
 /** A client that reads nothing for this long is disconnected. */
 const STALLED_MS = 30_000
-/** Timeout for a barrier to travel down the chain. */
+/**
+ * A server without a lease checks that it is up to date before a backup, by sending a barrier message through
+ * the whole chain. This is the timeout for that check.
+ */
 const CATCH_UP_MS = 3000
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
@@ -102,7 +108,8 @@ function begin(
   const { serving, leaving, receivingSnapshot, holdsForeign = false } = hosted.status
   if (!serving || leaving || receivingSnapshot)
     return `${server.id} does not serve ${name}; ask another member`
-  // The target chain may already own the slots, and may have acknowledged writes to them.
+  // Slots are moving from this chain to another one. That chain may already own them and have acknowledged
+  // writes to them, which this backup would lack.
   if (hosted.isHandingOver) return `${name} is handing slots over; try again`
   const snapshot = hosted.store.openSnapshot()
   if (snapshot === null) return `the store of ${server.id} cannot be copied while it serves`

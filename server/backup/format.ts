@@ -25,7 +25,7 @@ type BlockType = (typeof BLOCK_TYPES)[number]
 
 export type BackupHead = Parsed<typeof backupHeadSchema>
 export const backupHeadSchema = v.object({
-  /** 2: the file may contain znodes. */
+  /** The version of the file format. A file of version 2 may also contain the coordinators' znodes. */
   format: v.picklist([1, 2]),
   clusterId: v.string(),
   /** An ISO 8601 time. */
@@ -49,7 +49,7 @@ export const savedZnodesSchema = v.array(
   }),
 )
 
-/** The point in its history at which a chain was copied. */
+/** The header of one chain in a backup. It says at which point of its log the chain was copied. */
 export type ChainHead = Parsed<typeof chainHeadSchema>
 export const chainHeadSchema = v.object({
   chain: v.string(),
@@ -57,7 +57,10 @@ export const chainHeadSchema = v.object({
   server: v.string(),
   epoch: count,
   seq: count,
-  /** Number of keys that clients see. The parts of collections are items, but are not counted here. */
+  /**
+   * Number of keys that clients see. A collection, such as a hash, counts once, although each of its fields
+   * is a separate item in the file.
+   */
   keys: count,
   /** The slots that the chain owned at that time. Absent in backups of older releases. */
   slots: v.exactOptional(slotRanges),
@@ -83,7 +86,7 @@ export interface Block {
 const HEAD_BYTES = 5
 const CHECKSUM_BYTES = 4
 const ITEM_BYTES = 22
-/** A block holds about so many bytes of items. */
+/** The approximate size of the keys and values in one block of the backup file. */
 export const ITEMS_BYTES = 64 * 1024
 /** Longest payload. A block ends with the item that brings it to `ITEMS_BYTES`. */
 const PAYLOAD_BYTES_MAX = 2 * ITEMS_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES

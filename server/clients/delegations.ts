@@ -13,19 +13,28 @@ import { supports } from '../../protocol/replication.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { ServerContext } from '../context.ts'
 
-/** A client that returns a recalled delegation within this time gets no penalty. */
+/**
+ * When the server asks a client to stop caching a key, the client should confirm within this time. If it
+ * takes longer, its user may not cache keys for a while.
+ */
 const PROMPT_MS = 20
-/** After a late return, the user gets no delegation for this multiple of the delay. */
+/**
+ * If a client is late to confirm that it has stopped caching a key, its user may cache no new keys for this
+ * many times the delay.
+ */
 const PAUSE_FACTOR = 10
 
-/** One delegation. The client chooses `call`, and may use the same number for many. */
+/**
+ * Identifies one delegation: a client's right to cache one key. The chain and the key are needed too, because
+ * the client chooses the request number `call` and may use the same one many times.
+ */
 interface Held extends Holder {
   readonly chain: ChainId
   readonly key: Key
 }
 
 interface User {
-  /** The time of each recall that has not been answered yet, oldest first. */
+  /** When each unanswered recall (a request to stop caching a key) was sent to this user, oldest first. */
   readonly recalls: Map<string, number>
   pausedUntilMs: number
 }
@@ -33,7 +42,10 @@ interface User {
 export class Delegations {
   readonly #server: ServerContext
   readonly #slowHolders: SlowHolders
-  /** The time by which all delegations from before the restart have expired. */
+  /**
+   * Clients may still cache keys with a permission that this server gave before its restart. All such
+   * permissions have expired by this time.
+   */
   #inheritedUntilMs = 0
 
   constructor(server: ServerContext) {
@@ -45,7 +57,10 @@ export class Delegations {
     if (memory?.delegated === true) this.#inheritedUntilMs = clock.nowMs() + delegationMs
   }
 
-  /** Whether clients may still answer reads on behalf of this server. */
+  /**
+   * Whether any client may still answer reads from its cache, with a permission (a delegation) from this
+   * server.
+   */
   get mayExist(): boolean {
     const { ports, replicas } = this.#server
     if (ports.clock.nowMs() < this.#inheritedUntilMs) return true
@@ -53,8 +68,9 @@ export class Delegations {
   }
 
   /**
-   * Whether the reply to this read may grant a delegation. A write waits until the delegations of its key are
-   * returned. So a user who may only read the key gets none, because that user could delay writers.
+   * Whether the client may cache the result of this read (get a delegation). A write of the key must then
+   * wait until the client stops caching it. So a user without the right to write the key may not cache it,
+   * because that user could delay the writers.
    */
   mayGive(client: string, principal: Principal, command: ReadCommand): boolean {
     if (!supports(this.#server.options.protocol, 'delegations')) return false
@@ -116,7 +132,10 @@ class SlowHolders {
     this.#nowMs = nowMs
   }
 
-  /** Returns whether this client of this user may get a delegation now, and notes that it may have one. */
+  /**
+   * Returns whether this client may cache another key now. It may not if its user has recently been slow to
+   * give up cached keys. If it may, the client is remembered as a possible holder of cached keys.
+   */
   admits(owner: string, client: string): boolean {
     if (this.isOfOtherUser(owner, client)) return false
     const nowMs = this.#nowMs()
@@ -130,8 +149,8 @@ class SlowHolders {
       if (untilMs > nowMs) break
       this.#clients.delete(name)
     }
-    // Keep the client for twice the duration: a recall may come just before the delegation expires, and its
-    // return must still be recognised.
+    // Remember the client for twice as long as it may cache a key. The server may ask it to give up the key
+    // just before that time ends, and must still recognize the client when the answer arrives.
     this.#clients.set(client, { user, untilMs: nowMs + 2 * this.#delegationMs })
     return true
   }
@@ -142,8 +161,8 @@ class SlowHolders {
   }
 
   /**
-   * Whether this client name may still have delegations of another user, who was connected under that name
-   * before.
+   * Whether another user was recently connected under the same client name, and may still cache keys under
+   * that name.
    */
   isOfOtherUser(owner: string, client: string): boolean {
     const known = this.#clients.get(client)
@@ -151,8 +170,8 @@ class SlowHolders {
   }
 
   /**
-   * Records a returned delegation. It must match the recall exactly, because only then can the waiting write
-   * proceed.
+   * Records that a client has stopped caching a key. This answers a recall only if client, call, chain and
+   * key all match, because only then can the waiting write proceed.
    */
   returned(held: Held): void {
     const user = this.#clients.get(held.client)?.user

@@ -1,7 +1,7 @@
 /**
- * Measures the latency of requests at a listener, by operation and consistency. Reads are many and short, so
- * the clock is not read for each request. A request starts when its batch arrived, and ends when the
- * iteration of its reply ends.
+ * Measures the latency of client requests, by operation and consistency. Reading the clock for each request
+ * would be too slow, because reads are many and short. So a request counts as started when its batch arrived.
+ * It counts as finished at the end of the event loop iteration that answers it.
  */
 
 import type { Consistency, ReadCommand, WriteCommand } from '../../protocol/commands.ts'

@@ -34,15 +34,18 @@ interface Waiting {
 }
 
 /**
- * The kind of changefeed requests. Their latency is not measured, because they wait as long as nothing
- * changes.
+ * Marks a request whose latency is not measured. Changefeed requests use it, because they wait for as long as
+ * no key changes.
  */
 const UNTIMED = -1
 const ABANDONED: Failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the client has gone' }
 
 export class LocalCalls {
   readonly #server: ServerContext
-  /** The queue for reads of asynchronous tasks, such as KEYS, which run outside their connection's queue. */
+  /**
+   * The scheduler queue for reads that do not run in a connection's own queue. They come from asynchronous
+   * tasks, such as the Redis command KEYS.
+   */
   readonly #tasks: WorkQueue
   readonly times = new ListenerTimes()
   readonly #waiting = new ShortLivedMap<RequestId, Waiting>()
@@ -72,8 +75,8 @@ export class LocalCalls {
   }
 
   /**
-   * Makes a write without an identity, so the caller must not retry a write that got no answer. `done` is as
-   * for `read`.
+   * Submits a write that has no client session. A retry could therefore be executed twice, so the caller must
+   * not retry a write that got no answer. `done` is called exactly once, as described for `read`.
    *
    * @returns whether the write already has its position in the log, so that no later write can overtake it.
    */
@@ -114,11 +117,15 @@ export class LocalCalls {
     return null
   }
 
-  /** Calls `done`. A `WRONG_CHAIN` failure is delayed until the map shows the new owner of the slots. */
+  /**
+   * Passes a result to the callback `done`. If the keys have moved to another chain (`WRONG_CHAIN`), it first
+   * waits until this server knows their new owner, so that the caller can redirect the request.
+   */
   #end<Failed extends Result>(done: (result: Failed) => void, result: Failed): void {
     const isMoved = result.type === 'failure' && result.code === 'WRONG_CHAIN'
-    // A replica may have received a configuration from a neighbour in this iteration. Update the view now,
-    // not at the iteration's end.
+    // A replica may just have received a newer configuration from its neighbour. The server's map would
+    // normally get it at the end of the event loop iteration. Copy it now, because the caller needs it for
+    // the redirect.
     if (isMoved)
       for (const { config } of this.#server.replicas.values())
         if (config !== null) this.#server.view.learnConfig(config)

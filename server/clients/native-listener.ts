@@ -1,6 +1,6 @@
 /**
- * The native listener. It gives the requests of clients to the replica of their chain, and sends exactly one
- * reply for each.
+ * Handles clients that use Catenary's own (native) protocol and not Redis's. It passes each request to the
+ * replica of its chain, and sends exactly one reply for each.
  */
 
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
@@ -30,7 +30,10 @@ import { PendingCalls, type WaitingUser } from './pending-calls.ts'
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
 /** Most waiting requests of all clients, in the replicas and in the scheduler. */
 const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
-/** Each this many bytes of a request count as one more request in its user's share. */
+/**
+ * Large requests count more against a user's limit of waiting requests: as one, plus one for each
+ * `BYTES_WEIGHT` bytes.
+ */
 const BYTES_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
 const TOO_MUCH_WAITS: Failure = {
   type: 'failure',
@@ -47,8 +50,8 @@ const TOO_MUCH_UNREAD: Failure = {
 function waitingUser(principal: Principal, message: ClientMessage): WaitingUser {
   const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
   if (message.type === 'write') return { principal, weight: 1 + bytes / BYTES_WEIGHT, refusal: MAY_HEAR }
-  // Check the rights again before the reply. A read, and especially a watch, may wait so long that the user
-  // loses the grant.
+  // Check the user's permissions again before the reply is sent. A read, and especially a watch, may wait so
+  // long that the permission is revoked meanwhile.
   return {
     principal,
     weight: 1 + Math.floor(bytes / BYTES_WEIGHT),
@@ -56,20 +59,29 @@ function waitingUser(principal: Principal, message: ClientMessage): WaitingUser 
   }
 }
 
-/** Adds the sender's grants to a program's call. They are checked for keys that the call does not declare. */
+/**
+ * If the command runs a program, such as a Lua script, attaches the sender's permissions to it. A script can
+ * use keys that its request does not list, and those can be checked only while it runs.
+ */
 const sentBy = <Command extends ReadCommand | WriteCommand>(
   { grants }: Principal,
   command: Command,
 ): Command => (command.type === 'call' ? { senderGrants: grants, ...command } : command)
 
-/** The result of a write is always returned, even if the user has lost the grant meanwhile. */
+/**
+ * The permission check for the reply to a write, which never refuses. The user learns the outcome even if the
+ * permission was revoked meanwhile.
+ */
 const MAY_HEAR = () => null
 
 export class NativeListener {
   readonly times = new ListenerTimes()
   readonly mapHolders: MapHolders
   readonly #pending = new PendingCalls()
-  /** Clients that have been sent the map in this iteration. */
+  /**
+   * Clients that have already been sent the cluster map with an error in this event loop iteration. Further
+   * errors to them omit the map.
+   */
   readonly #redirected = new Set<string>()
   readonly #server: ServerContext
   #statusOfIteration: string | null = null
@@ -100,7 +112,8 @@ export class NativeListener {
         const hosted = this.#hostOf(client, message)
         if (hosted === null) return
         const { options } = message
-        // A client's scan must always name the last slot move, or it could miss keys.
+        // `lastMove` is the number of the last slot move that the client knows. Set it to 0 if it is absent,
+        // so that the replica always checks it. A scan with an outdated map could miss keys.
         const command =
           message.command.type === 'scan'
             ? { lastMove: 0, ...message.command }
@@ -214,15 +227,19 @@ export class NativeListener {
     } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
   }
 
-  /** Sends an error. The first redirect that a client gets in an iteration carries the map. */
+  /**
+   * Sends an error to a client. If the client must ask another server, the error includes the cluster map,
+   * but only once per client and event loop iteration.
+   */
   #fail(client: string, call: number, failure: Failure): void {
-    // Delay the redirect until the slot move is fully known. Otherwise the client would come back here, or
-    // ask a chain that does not have the slots yet.
+    // A slot move has just ended, but this server has the new configuration of only one of the two chains.
+    // Delay the redirect until it has both. Otherwise the client would come back here, or ask a chain that
+    // does not have the slots yet.
     if (failure.code === 'WRONG_CHAIN' && this.#server.view.isBetweenMaps)
       return this.#server.view.afterMove(() => this.#fail(client, call, failure))
     this.times.failed(failure.code)
-    // `POSITION_LOST` also carries the map, because a watch can continue across a slot move once its client
-    // knows the move.
+    // `POSITION_LOST` means that a watch cannot continue from its position. That error also includes the
+    // cluster map, because the cause may be a slot move, and a client that knows the move can continue.
     const needsMap = ERRORS[failure.code].retry === 'after-refresh' || failure.code === 'POSITION_LOST'
     const redirects = needsMap && !this.#redirected.has(client)
     if (redirects) this.#redirected.add(client)
@@ -244,8 +261,9 @@ export class NativeListener {
 }
 
 /**
- * Most clients that are remembered. Over NATS a client can vanish unnoticed, so the one with the oldest map
- * request is forgotten.
+ * Most clients that are remembered for updates of the cluster map. A limit is needed because over NATS the
+ * server may not notice that a client is gone. At the limit, the client with the oldest map request is
+ * forgotten.
  */
 const CLIENTS_MAX = 10_000
 /** Most maps that are sent in one tick, so that many clients do not block the event loop. */
@@ -284,7 +302,10 @@ export class MapHolders {
     this.#outdated = new Set(this.#clients)
   }
 
-  /** Sends some of the maps that are due. @returns whether it has sent any. */
+  /**
+   * Sends the new cluster map to some of the clients that have an outdated one. @returns whether it has sent
+   * any.
+   */
   tick(): boolean {
     let sent = 0
     for (const client of this.#outdated) {

@@ -18,7 +18,10 @@ interface PendingCall {
 /** A user who waits for an answer. */
 export interface WaitingUser {
   readonly principal: Principal
-  /** How much of the user's share this request takes. */
+  /**
+   * How much this request counts against the user's limit of waiting requests. A small request counts as
+   * about 1, and a large one as more.
+   */
   readonly weight: number
   /** Returns why the user may no longer receive the reply, or null if the user may. */
   refusal(): string | null

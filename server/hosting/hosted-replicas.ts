@@ -25,7 +25,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #clock: DataServerPorts['clock']
   #incarnation: Incarnation
   #lease = asMillis(0)
-  /** Whether this incarnation has had a lease, and its session is not known to have expired. */
+  /**
+   * Whether the coordinators have accepted this run of the server: it has had a lease, and its session is not
+   * known to have expired.
+   */
   #isAdmitted = false
   /** The time that was left on the lease at its last renewal. It is negative if the lease had expired. */
   #leaseMarginMs = 0
@@ -77,9 +80,9 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   }
 
   /**
-   * Stores on disk a configuration that a replica has adopted. This must happen before the replica sends any
-   * message in that epoch. A recovery that asks all members of a chain then finds every configuration that
-   * was ever used.
+   * Writes a configuration that a replica has adopted to the disk. This must happen before the replica sends
+   * any message in that epoch. If the coordinators lose their data, recovery asks all members of the chain,
+   * and must find every configuration that was ever used.
    */
   remember(config: ChainConfig): void {
     const server = this.#server
@@ -109,8 +112,8 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   }
 
   /**
-   * Reports a failure to the manager, so that it chooses another server. This server's other chains are not
-   * affected.
+   * Tells the manager that this server has no disk space for a new replica, so that it chooses another
+   * server. This server's other chains are not affected.
    */
   #refuseForRoom({ chain, epoch }: ChainConfig): void {
     const { id, ports, options } = this.#server
@@ -158,9 +161,9 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   // Time and events.
 
   /**
-   * Updates the clock of every replica. This happens after a batch has arrived and before it is handled. So a
-   * lease that is valid at this moment covers all reads of the batch, however long the process is paused
-   * before it answers them.
+   * Updates the clock of every replica. This happens after a batch of requests has arrived and before it is
+   * handled. If the lease is valid now, it was valid at a moment after each read of the batch began. That is
+   * enough to answer those reads, even if the process is paused before it does so.
    */
   tellTime(): Millis {
     const nowMs = asMillis(this.#clock.nowMs())

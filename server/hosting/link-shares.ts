@@ -6,7 +6,10 @@ interface Link {
   bytes: number
   /** Chains that have more to send, the one that has waited longest first. */
   readonly waiting: Set<ChainId>
-  /** The only chain that may send while others wait. */
+  /**
+   * The chain whose turn it is to send on this link, or null. While chains are waiting, only this one may
+   * send.
+   */
   entitled: ChainId | null
 }
 
@@ -26,8 +29,8 @@ export class LinkShares {
   }
 
   /**
-   * Records how many bytes a chain has in flight to server `to`. Its bytes to any other server no longer
-   * count.
+   * Records how many unconfirmed bytes a chain has sent to server `to`. A chain sends entries to only one
+   * server at a time, so its count for a previous receiver is dropped.
    */
   note(chain: ChainId, to: ServerId | null, bytes: number): void {
     const before = this.#targets.get(chain)

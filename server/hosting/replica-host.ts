@@ -33,7 +33,10 @@ export interface ReplicationProtocol extends ProtocolTraits {
   readonly makeHost: MakeHost
 }
 
-/** Creates the host of one replica. It is called once for each chain that has a replica on this server. */
+/**
+ * Creates a host: the object that runs one replica inside the server. It is called once for each chain that
+ * has a replica on this server.
+ */
 export type MakeHost = (options: HostOptions) => ReplicaHost
 
 export interface HostOptions {
@@ -78,15 +81,16 @@ export interface ReplicaHost {
    */
   readonly config: ChainConfig | null
   /**
-   * The data with which this replica could restart a chain that has lost all members, or null
-   * (`ServerRegistration.holds`).
+   * Describes the data on this replica's disk, or is null if it has no usable data. The manager uses this to
+   * restart a chain that has lost all its members (see `ServerRegistration.holds`).
    */
   readonly held: ServerRegistration['holds'][ChainId] | null
   readonly status: ReplicaStatus
   /** The number of keys that clients see; null: it is not known at present. */
   readonly keyCount: number | null
   /**
-   * Whether a read has arrived recently. While none has, the server may block its thread to sync a fast disk.
+   * Whether a read has arrived recently. If not, the server may sync a fast disk on its main thread, because
+   * blocking that thread then delays no reader.
    */
   readonly hasReaders: boolean
 
@@ -106,9 +110,9 @@ export interface ReplicaHost {
   // The remaining members are optional. They let the server save work, or report more.
 
   /**
-   * A counter that grows during a `write` event if no later write can overtake that write. A pipelining
-   * client can then continue without waiting for the reply. Absent if writes are not ordered before they are
-   * answered.
+   * Counts the writes whose order is fixed, so that no later write can overtake them. If it grows during a
+   * `write` event, the client's next pipelined write can be submitted without waiting for the reply. Absent
+   * if the protocol does not fix the order before it replies.
    */
   readonly writesOrdered?: number
   /** Whether nothing has changed since the last tick, so that the next tick may be delayed. */
@@ -134,7 +138,8 @@ export type HostEvent =
       readonly command: ReadCommand
       readonly options: ReadOptions
       /**
-       * The client that requests a delegation of the key. Set only if the protocol supports `delegations`.
+       * Set if the client asks for a delegation: the right to answer reads of the key from its cache. Only
+       * for protocols that support `delegations`.
        */
       readonly holder?: Holder
     }
@@ -149,7 +154,7 @@ export type HostEvent =
     }
   /** A client requests a page of the changefeed. Sent only if the protocol supports `changes`. */
   | { readonly type: 'changes'; readonly request: RequestId; readonly command: ChangesCommand }
-  /** A client has returned a delegation. */
+  /** A client has stopped answering reads of this key from its cache. */
   | { readonly type: 'returned'; readonly key: Key; readonly holder: Holder }
   /** The timer event, about every `tickMs`. */
   | { readonly type: 'tick' }
@@ -162,7 +167,7 @@ export type HostEvent =
   | { readonly type: 'config'; readonly config: ChainConfig; readonly reason?: string | null }
   /** The manager will not replace this server before this time. 0: it may do so at any time. */
   | { readonly type: 'lease'; readonly untilMs: Millis }
-  /** The coordinator session has expired, and this incarnation with it. */
+  /** The server's session with the coordinators has expired. The replica must stop serving. */
   | { readonly type: 'session-lost' }
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
   /** The link to a server broke. `unreadable` is set if that server sent something that cannot be read. */

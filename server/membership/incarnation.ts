@@ -1,4 +1,4 @@
-/** Holds a data server's state for one incarnation on one session. */
+/** Holds the state that belongs to one session of a data server with the coordinators. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Incarnation } from '../../protocol/ids.ts'
@@ -7,22 +7,26 @@ import type { Lease } from './lease.ts'
 import type { Reports } from './reports.ts'
 
 /**
- * The state of one incarnation. An incarnation begins when a session is known to reach our own cluster, and
- * ends with that session. When the session timeout changes, a new state object continues the same incarnation
- * on a new session (`session-change.ts`).
+ * The state of one incarnation, which is one run of the server as the coordinators see it. An incarnation
+ * begins when a session is known to reach our own cluster, and normally ends with that session. The exception
+ * is a change of the session timeout: a new state object then continues the same incarnation on a new session
+ * (`session-change.ts`).
  */
 export interface IncarnationState {
   readonly client: CoordinatorClient
   readonly number: Incarnation
   readonly askedMs: number
   /**
-   * The earlier session of this incarnation, until the registration is known to have moved to the new
-   * session.
+   * Set while the server changes to a new coordinator session: the old session. It is kept until the server's
+   * registration is known to belong to the new one.
    */
   previous: CoordinatorClient | null
   /** The phase of the change to a new session, or null if no change is in progress. */
   change: 'opening' | 'without lease' | null
-  /** Version of `/catenary/cluster` when it was last seen to name our cluster. */
+  /**
+   * The data version of the znode `/catenary/cluster` when this server last checked that it holds our
+   * cluster's id.
+   */
   clusterVersion: number
   registered: boolean
   renewals: Timer | null

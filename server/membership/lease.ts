@@ -13,15 +13,16 @@ const APACHE_ZXID_MIN = 2 ** 32
 export class Lease {
   readonly #touchLagMs: number
   /**
-   * The send times of recent renewals, oldest first. The leader has certainly counted the first one as a
-   * touch.
+   * The times at which recent lease renewals were sent, oldest first. The coordinators' leader has certainly
+   * counted the first one as a sign of life of the session, so the lease is measured from it.
    */
   readonly #touches: number[]
 
   /**
-   * @param options.openedAtMs - a time before the session was requested. It is a safe first touch, because
-   * the leader itself opens the session.
-   * @param options.touchLagMs - how long a live follower may take to report a touch to the leader.
+   * @param options.openedAtMs - a time before the session was requested. The first lease may be measured from
+   * it, because the coordinators' leader opens the session itself and starts its timeout only then.
+   * @param options.touchLagMs - how long a follower among the coordinators may take to tell the leader about
+   * a sign of life of the session (a *touch*).
    */
   constructor({ openedAtMs, touchLagMs }: { readonly openedAtMs: number; readonly touchLagMs: number }) {
     this.#touchLagMs = touchLagMs

@@ -5,7 +5,9 @@ import type { Incarnation, ServerId } from '../../protocol/ids.ts'
 import type { ControlPorts } from '../../runtime/control-ports.ts'
 import type { ClusterMemory } from './cluster-memory.ts'
 
-/** The part of a data server that its membership uses. */
+/**
+ * The interface through which `Membership`, the code that talks to the coordinators, uses the data server.
+ */
 export interface MembershipServer {
   readonly id: ServerId
   /** The clock that leases are measured with. */
@@ -18,18 +20,24 @@ export interface MembershipServer {
   readonly storageError: Error | null
   /** Whether the disk has no room for another chain. Default: false. */
   readonly isFull?: boolean
-  /** Whether clients may still hold delegations from this server. Default: false. */
+  /**
+   * Whether clients may still answer reads from their caches with this server's permission. Default: false.
+   */
   readonly isDelegating?: boolean
-  /** Lets the server trust its configurations until this time on its `clock`. */
+  /**
+   * Extends the server's lease to this time on its `clock`. Until then, the server may assume that it has not
+   * been removed from its chains.
+   */
   renewLease(untilMs: number): void
   /**
-   * Ends the lease. The server stays a member of its chains, which is safe because of epochs (ARCHITECTURE
-   * §6). It reports itself as not ready, unless `how` is 'stays admitted'.
+   * Ends the lease. The server stays a member of its chains. That is safe, because other members reject its
+   * messages if its epoch is outdated (ARCHITECTURE §6). It reports itself as not ready, unless `how` is
+   * 'stays admitted'.
    */
   dropLease(how?: 'stays admitted'): void
   /**
-   * Reports that the coordinators serve another cluster, or with null that they serve the server's own
-   * cluster.
+   * Tells the server which cluster the coordinators at its configured address belong to. `other` is the id of
+   * a foreign cluster, or null if it is the server's own.
    */
   meetCluster(other: string | null): void
   /** Handles the loss of the coordinator session. The server must stop serving before this returns. */

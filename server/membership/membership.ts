@@ -47,7 +47,10 @@ export class Membership {
     this.#ownTree = new OwnTree(options)
   }
 
-  /** Begins the first incarnation. After the loss of a session, the next incarnation begins by itself. */
+  /**
+   * Registers the server with the coordinators, as the given incarnation (the number of this run). If the
+   * session is lost later, the server registers again by itself, with a higher number.
+   */
   start(incarnation: Incarnation): void {
     this.#inBackground(this.#findTree(() => incarnation))
   }
@@ -67,9 +70,9 @@ export class Membership {
   }
 
   /**
-   * Waits until all delegations of the old incarnation have ended. This must come first: when the manager
-   * sees the next incarnation or a closed session, it removes the old incarnation at once, and writes no
-   * longer wait for its delegations.
+   * Waits until no client may cache keys with a permission (a delegation) from this server any more. Call it
+   * before closing the session or registering again. The manager then removes the old replicas at once, and
+   * writes no longer wait for those clients.
    */
   async #delegationsEnd(): Promise<void> {
     while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
@@ -147,7 +150,9 @@ export class Membership {
       continueOn: (found, old) => this.#beginIncarnation(found, old.number, old),
       onMoved: (next) => {
         this.#logger.info({ timeoutMs: next.client.session.timeoutMs }, 'has a new session timeout')
-        // Write before setting the watches, so that they return nothing older than the old session has seen.
+        // Make a write before setting the watches. The new session may use a coordinator that lags behind,
+        // and the write forces it to catch up. So the watches return nothing older than the old session has
+        // seen.
         this.#inBackground(this.#renew(next))
         this.#onConnected(next)
       },
@@ -157,7 +162,10 @@ export class Membership {
     this.#inBackground(change)
   }
 
-  /** Ends an incarnation whose session has not expired. The lease ends first. */
+  /**
+   * Ends this run of the server (its incarnation) on purpose, although its coordinator session has not
+   * expired. The lease is dropped first.
+   */
   #giveUp(incarnation: IncarnationState, why: string): void {
     this.#onExpired(incarnation, why)
     this.#inBackground(this.#delegationsEnd().then(() => incarnation.client.close()))
@@ -173,15 +181,17 @@ export class Membership {
    * requested one.
    */
   #renewEveryMs({ client }: IncarnationState): number {
-    // Renew twice as often with Apache ZooKeeper, where a renewal counts only after a later one has
-    // committed.
+    // Renew twice as often with Apache ZooKeeper. There a renewal extends the lease only after a later
+    // renewal has committed too (see `Lease.renewed`).
     return Math.max(50, Math.floor(client.session.timeoutMs / (this.#options.touchLagMs > 0 ? 6 : 3)))
   }
 
   /**
-   * Handles an expired session. The lease ends, so strong reads use barriers, because the chain may already
-   * have a new configuration. The server leaves its chains only after it has found its own cluster again. The
-   * reason is that coordinators of another cluster also report our session as expired.
+   * Handles the expiry of the coordinator session. The chain may already have a new configuration, so the
+   * lease ends, and strong reads must check with the whole chain (by a barrier).
+   *
+   * The server does not leave its chains yet. It may have reached the coordinators of another cluster, which
+   * also report an unknown session as expired. It leaves only after it has found its own cluster again.
    */
   #onExpired(incarnation: IncarnationState, why: string): void {
     this.#server.dropLease()
@@ -211,8 +221,8 @@ export class Membership {
   }
 
   /**
-   * Returns the path of an incarnation's ephemeral znode. An incarnation may write the registration only
-   * while that znode exists.
+   * Returns the path of the ephemeral znode that stands for one run (incarnation) of this server. Writes to
+   * the server's registration check that this znode exists, so a delayed write of an earlier run fails.
    */
   #incarnationPath(incarnation: Incarnation): string {
     return incarnationPath(this.#server.id, incarnation)
@@ -249,8 +259,8 @@ export class Membership {
       } catch (error) {
         if (isGone(error)) return // the next connection, or the next incarnation, tries again
         if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
-        // BAD_VERSION means that the cluster's znode has changed. Its watch will show whether the tree is
-        // still ours.
+        // BAD_VERSION means that the znode with the cluster's id has changed. It needs no handling here,
+        // because the watch on that znode checks whether the coordinators still belong to our cluster.
         else if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'BAD_VERSION')
           this.#onRefused(incarnation, error)
         await this.#pause(Math.min(100 * (tries + 1), 1000))
@@ -308,7 +318,10 @@ export class Membership {
     }
   }
 
-  /** Deletes the znode of an incarnation whose registration an operator has deleted. */
+  /**
+   * Deletes the ephemeral znode of this run of the server, after an operator has deleted the server's
+   * registration.
+   */
   async #forgetIncarnationWithoutName(incarnation: IncarnationState): Promise<void> {
     try {
       await incarnation.client.delete(this.#incarnationPath(incarnation.number))
@@ -327,8 +340,8 @@ export class Membership {
         { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
         { type: 'setData', path: this.#path, data: this.#registration(incarnation) },
       ])
-      // Coordinators that were restored from an old backup may list the previous session as the owner. Then
-      // this renewal does not count.
+      // Coordinators that were restored from an old backup may think that the registration still belongs to
+      // our previous session. Then this renewal must not extend the lease.
       if (
         written &&
         'stat' in written &&
@@ -387,8 +400,8 @@ export class Membership {
     this.#options.onSession?.(incarnation.client)
     incarnation.client.watchChildren(PATHS.servers, (servers) => {
       for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
-      // Renew at once. Before the manager removes a server, it waits for a sign of life from the other
-      // servers.
+      // Renew the lease at once, as a sign of life. Before the manager removes a failed server, it waits for
+      // such a sign from the other servers.
       this.#inBackground(this.#renew(incarnation))
     })
     incarnation.client.watchChildren(PATHS.chains, (chains) => {
@@ -397,8 +410,9 @@ export class Membership {
   }
 
   /**
-   * Handles a change of the cluster's znode, and ends the incarnation if the znode names another cluster. If
-   * it was deleted, the rest of the tree is still ours.
+   * Handles a change of the znode that holds the cluster's id. If it now names another cluster, this server
+   * gives up its session. If it was only deleted, the server continues, because the other znodes are still
+   * those of our cluster.
    */
   #onCluster(incarnation: IncarnationState, znode: Znode | null): void {
     if (znode === null) return this.#complain(PATHS.cluster, 'is gone')
@@ -423,9 +437,9 @@ export class Membership {
   }
 
   /**
-   * Looks up an unknown server that has sent us a message. Usually the watch event for it is already in
-   * flight. But coordinators that were restored from an old backup send no events for zxids that the session
-   * has seen before.
+   * Reads the registration of an unknown server that has sent us a message. Usually a watch event announces
+   * that server a moment later anyway. But coordinators that were restored from an old backup use old zxids
+   * again, and send no events for zxids that this session has already seen.
    */
   meet(server: ServerId): void {
     if (this.#incarnation !== null) this.#inBackground(this.#lookAtServer(this.#incarnation, server))

@@ -38,8 +38,9 @@ export const ownerOf = (znode: Pick<Znode, 'data'>): string | null => optionsOf(
 export class OwnTree {
   readonly #options: MembershipOptions
   /**
-   * The sessions of searches in progress. There can be several, because the search for a session change may
-   * outlive its incarnation.
+   * The coordinator sessions that running calls of `find` have open, so that `stop` can close them. Several
+   * calls can run at once: one that was started to change the session timeout may still run when the old
+   * session is lost.
    */
   readonly #clients = new Set<CoordinatorClient>()
   #stopped = false
@@ -104,8 +105,9 @@ export class OwnTree {
   }
 
   /**
-   * Whether the tree is of the current generation. After an operator has recovered the cluster, an abandoned
-   * coordinator may come back with an old tree.
+   * Whether this coordinator's data is at least as new as what this server remembers. `generation` grows each
+   * time an operator recovers the cluster. A coordinator from before the recovery may start again with its
+   * old data, and must be ignored.
    */
   #isNewest({ generation = 0 }: ClusterOptions): boolean {
     const { memory, coordinators } = this.#options

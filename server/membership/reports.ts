@@ -1,6 +1,6 @@
 /**
- * Writes the reports of one incarnation of a server, each into an ephemeral znode of its chain (ARCHITECTURE
- * §4).
+ * Writes the status reports of this server's replicas for the manager. Each report goes into an ephemeral
+ * znode under its chain (ARCHITECTURE §4).
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
@@ -13,7 +13,10 @@ interface ReportsOptions {
   readonly client: CoordinatorClient
   readonly server: ServerId
   readonly ports: Pick<ControlPorts, 'timers' | 'onBug'>
-  /** Whether this incarnation is still the current one. */
+  /**
+   * Whether these reports still belong to the server's current run (incarnation), and not to one that has
+   * ended.
+   */
   readonly isCurrent: () => boolean
   /** Called when a report could not be written. `repeatUnconfirmed` retries it. */
   readonly onError: (error: unknown) => void
@@ -76,8 +79,8 @@ export class Reports {
   }
 
   /**
-   * Writes a report. If the znode's version is known, it skips the lookup, because a slot move waits for this
-   * write.
+   * Writes a report to its znode. If the znode's version is known, it does not read the znode first. That
+   * saves a round trip, which matters because a slot move waits for this write.
    *
    * @returns the new version of our znode, or null if the caller must retry.
    */

@@ -10,7 +10,7 @@ import { codeOf, type IncarnationState, isGone } from './incarnation.ts'
 import type { MembershipServer } from './membership-ports.ts'
 import type { FoundTree, OwnTree } from './own-tree.ts'
 
-/** The part of the membership that a change of sessions uses. */
+/** The methods of `Membership` that are needed to move a server to a new coordinator session. */
 interface Owner {
   readonly server: MembershipServer
   readonly ownTree: OwnTree
@@ -49,10 +49,12 @@ export async function changeSession(old: IncarnationState, owner: Owner): Promis
 }
 
 /**
- * Moves the registration to the new session in one transaction. The transaction is idempotent, and is
- * repeated until its outcome is known. Meanwhile the server neither watches nor reports, although it seems
- * alive. So if the coordinators keep refusing for a whole session timeout, the incarnation ends, and the next
- * one begins with the new timeout.
+ * Moves the server's registration to the new coordinator session, in one transaction. The transaction is
+ * idempotent, and is repeated until its outcome is known.
+ *
+ * Meanwhile the server looks alive to the manager, but receives no configurations and sends no reports. That
+ * must not last. So if the coordinators keep refusing for a whole session timeout, the server ends this
+ * incarnation, and registers anew with the new timeout.
  */
 async function takeRegistration(
   incarnation: IncarnationState,
@@ -69,8 +71,8 @@ async function takeRegistration(
       // A renewal or a report that the old session has sent must not overwrite those of the new one.
       if (previous.state !== 'expired') await previous.sync()
       await incarnation.client.multi([
-        // This fails if the incarnation is over: its session has expired, or the next incarnation has deleted
-        // the znode.
+        // This operation makes the transaction fail if this run (incarnation) of the server is already over.
+        // The znode is gone then: its session has expired, or a later run has deleted it.
         { type: 'delete', path: incarnationZnode },
         { type: 'create', path: incarnationZnode, data: null, ephemeral: true },
         { type: 'delete', path: name },

@@ -150,8 +150,8 @@ const noMember = ({ name }: Principal): FrameError =>
 
 /** Whether a payload has messages between servers, as its first bytes say. */
 function isOfServer(payload: Uint8Array): boolean {
-  // This runs for every payload, so the usual prefix is read without a `FieldReader`: one byte of length, and
-  // the cluster id.
+  // This runs for every payload, so it avoids creating a `FieldReader` in the usual case. There, the payload
+  // has the cluster id near its start, after a length of one byte.
   const length = payload[1] ?? 0
   if (payload[0] === FAMILY.cluster && length < 0x80) return payload[2 + length] === FAMILY.chain
   if (payload[0] !== FAMILY.cluster) return payload[0] === FAMILY.chain
@@ -184,7 +184,10 @@ function batchOf(payload: Uint8Array): RequestBatch {
 const PAUSE_BYTES = 256 * 1024
 /** Memory for a payload besides its bytes; an estimate. */
 const PAYLOAD_OVERHEAD_BYTES = 256
-/** Most single-key reads that run without a check of the clock, because that check would slow them down. */
+/**
+ * Up to this many single-key reads run in a row before the server checks whether the client's time slice is
+ * over. Reading the clock after each one would slow them down.
+ */
 const SHORT_READS_MAX = 16
 
 /** A payload as it has arrived, or its messages if it is decoded already. */

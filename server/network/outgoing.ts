@@ -19,12 +19,13 @@ import type { Carrier, Traffic } from '../ports.ts'
 const PAYLOAD_BYTES = 4 * 1024 * 1024
 
 /**
- * A client with more unread output than this gets no more read results. Even with the largest reply added,
- * its queue stays below the limit at which the connection is closed and the client would retry everything.
+ * If more than this many bytes of replies wait to be sent to a client, its reads get an error instead of a
+ * result. So even with the largest reply added, its queue stays below the transport's limit. At that limit
+ * the connection would be closed, and the client would retry all its requests.
  */
 const UNREAD_BYTES_MAX = 24 * 1024 * 1024
 
-/** The traffic counters of a carrier. */
+/** The counters of what this server has sent to other servers. */
 export type Sent = Record<Exclude<keyof Traffic, 'syncs'>, number>
 
 interface Batch<Name, Item> {
@@ -33,7 +34,10 @@ interface Batch<Name, Item> {
   bytes: number
 }
 
-/** The carrier that is used until the server listens. It drops all messages, like a broken link. */
+/**
+ * A stand-in for the network that is used until the server listens. It drops all messages, like a broken
+ * link.
+ */
 const NO_LINKS: Carrier = {
   toServer: () => {},
   toClient: () => true,
@@ -48,8 +52,8 @@ export class Outgoing {
   readonly #toServers = new Batches<ServerId, ChainItem>()
   readonly #toClients = new Batches<string, ServerMessage>()
   /**
-   * Clients for which the carrier has refused a payload in this iteration. They have disconnected, or are too
-   * slow and are being disconnected.
+   * Clients to which a send has failed in this event loop iteration. They have disconnected, or are too slow
+   * and are being disconnected.
    */
   readonly #refused = new Set<string>()
   readonly #onBytes: (bytes: number) => void
@@ -134,8 +138,9 @@ class Batches<Name, Item> {
   }
 
   /**
-   * Returns this iteration's batches in the order in which they were begun. A batch that was already sent
-   * because it was full may be among them, empty or twice.
+   * Returns the batches of this event loop iteration, in the order in which they were begun. A batch that
+   * became full was sent early. It is still in the list, where it may be empty, or appear twice if it was
+   * filled again.
    */
   take(): readonly Batch<Name, Item>[] {
     const begun = this.#begun

@@ -5,8 +5,8 @@ import { NO_CHAIN, type PeerMessage, type ReplicaMessage } from '../../protocol/
 import type { ServerContext } from '../context.ts'
 
 /**
- * Published messages to a server are dropped while more than this many bytes are queued for it. The link
- * breaks at four times as much.
+ * Redis pub/sub messages for another server are dropped while more than this many bytes are queued for that
+ * server. This protects the link, which breaks when four times as much is queued.
  */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024
 
@@ -35,7 +35,10 @@ export class Peers {
       else outgoing.toServer(server, chain, message)
   }
 
-  /** Delivers what this server has sent to itself. The receivers are flushed in the next iteration. */
+  /**
+   * Delivers the messages that one chain has sent to another chain's replica on this same server. What the
+   * receivers send in response leaves in the next event loop iteration.
+   */
   deliverOwn(): void {
     const { id, replicas } = this.#server
     for (const { chain, message } of this.#own.splice(0)) replicas.atPresentTime(chain)?.receive(id, message)

@@ -57,7 +57,10 @@ interface ServerProcessOptions {
   readonly coordinators: readonly string[]
   readonly clusterName: string
   readonly transport: string
-  /** See `copyShare` of the chain's limits. Default: that of the chain. */
+  /**
+   * The fraction of its time that a busy replica may spend on sending a snapshot to a joining replica.
+   * Default: `copyShare` of the chain's limits.
+   */
   readonly joinRate?: number
   /** Port of the Redis listener. 0 selects a free port, and null disables the listener. */
   readonly redisPort?: number | null
@@ -274,8 +277,9 @@ function faultLines(logger: Logger): (error: unknown) => void {
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
 async function findCluster(options: ServerProcessOptions, ports: ControlPorts, data: DataDirectory) {
   const memory = new ClusterMemory(data.path)
-  // Do not upgrade an old data directory before the coordinators answer. They may refuse their own old
-  // directories, and the old release must then still be able to open this one.
+  // If the data directory has an old format, wait for the coordinators before upgrading it. The coordinators
+  // of the new release may refuse their own old directories. The operator must then go back to the old
+  // release, which must still be able to open this directory.
   const startsAlone = memory.options !== null && !data.isOutdated
   const cluster = await clusterOptions(options, ports, { remembered: memory.options, startsAlone })
   data.adoptCluster(cluster.clusterId)

@@ -4,8 +4,9 @@ import type { DataServerStatus } from '../../protocol/status.ts'
 
 /**
  * Checks whether a data server serves everything that it should. `/readyz` reports this, and a rolling
- * restart waits for it before the next server. A lease is not needed, because without one the server answers
- * strong reads with barriers. A spare server is ready if its disk has room.
+ * restart waits for it before it restarts the next server. A server without a lease counts as ready, because
+ * it can still answer strong reads by checking with the whole chain. A spare server is ready if its disk has
+ * room.
  *
  * @returns null if the server is ready, otherwise the reason.
  */

@@ -8,8 +8,9 @@ import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
 
 /**
- * The log position of every this many records is remembered as a mark. The log can be cut at a mark once the
- * store has flushed that far.
+ * After this many records of a chain, a *mark* is saved: the chain's seq and its position in the shared
+ * write-ahead log. Once the chain's store has flushed that seq, the chain no longer needs the log before the
+ * mark.
  */
 const MARK_EVERY = 1024
 
@@ -32,17 +33,29 @@ interface Pending extends Durable {
 }
 
 interface ChainTrack {
-  /** Positions that wait to become durable, one for each iteration. */
+  /**
+   * The positions of this chain that were written to the log but are not reported as durable yet. There is
+   * one for each event loop iteration that wrote records.
+   */
   pending: Pending[]
-  /** The pending position of the current iteration. It advances as records are written. */
+  /**
+   * The element of `pending` that belongs to the current event loop iteration, or null. Each further record
+   * of the iteration updates it.
+   */
   open: Pending | null
-  /** Number of truncations and resets since the process started. */
+  /**
+   * How often this chain's log was truncated or reset since the process started. The replica uses the count
+   * to ignore a sync from before the last such change.
+   */
   rewrites: number
   marks: Mark[]
   sinceMark: number
   lastSeq: number
   flushedSeq: number
-  /** The newest `member` record, until the store has flushed the same epoch. */
+  /**
+   * The newest `member` record, which says in which epoch the replica was a serving member. The log must keep
+   * that record until the store has the same epoch on the disk. Then this is null.
+   */
   member: { readonly epoch: Epoch; readonly walPosition: number } | null
 }
 
@@ -59,7 +72,8 @@ const RUN_BYTES_MAX = 256 * 1024
 
 /**
  * Writes the replicas' records to the log, reports what has become durable, and drops records that the stores
- * have flushed. Commit watermarks are only hints, and only the last one of an iteration is written.
+ * have flushed. A `commit` record is only a hint for recovery, so only a chain's last one in each event loop
+ * iteration is written.
  */
 export class ChainLog {
   readonly #wal: ServerWal
@@ -83,7 +97,7 @@ export class ChainLog {
       this.#commits.set(chain, record.position)
       return
     }
-    if (record.type === 'reset') this.#commits.delete(chain) // the watermark refers to discarded entries
+    if (record.type === 'reset') this.#commits.delete(chain) // that commit point is in the discarded log
     const bytes = record.type === 'entry' ? entryBytes(record.entry) : RUN_BYTES_MAX
     const run = this.#runs.at(-1)
     if (run?.chain === chain && record.type === 'entry' && run.bytes < RUN_BYTES_MAX) {
@@ -116,7 +130,10 @@ export class ChainLog {
     this.#tracks.delete(chain)
   }
 
-  /** Writes the buffered hints to the operating system's page cache, without requiring a sync. */
+  /**
+   * Writes the buffered `commit` records to the operating system's page cache. They are only hints for
+   * recovery, so they need no sync.
+   */
   writeHints(): void {
     this.#wal.writeHints()
   }
@@ -139,7 +156,10 @@ export class ChainLog {
     return track
   }
 
-  /** Returns, for each chain that `mayConfirm`, the newest position that has become durable. */
+  /**
+   * Returns, for each chain, the newest position that has become durable since the last call. It skips a
+   * chain for which `mayConfirm` returns false.
+   */
   takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, Durable][] {
     // Rule: ack-before-durable
     const walPosition = this.#wal.durablePosition
@@ -158,9 +178,11 @@ export class ChainLog {
   }
 
   /**
-   * Drops the part of the log that all stores have flushed. The store of `chain` is now durable up to `seq`,
-   * and records membership in `memberEpoch`. A newer `member` record must stay in the log, or the replica
-   * could not restart the chain as its last serving member.
+   * Called when the store of `chain` is on the disk up to `seq`, together with the epoch `memberEpoch`. It
+   * drops the part of the shared log that no store needs any more.
+   *
+   * A `member` record with a newer epoch stays in the log. It proves that the replica was a serving member,
+   * and without that proof the replica could not restart the chain after all members have failed.
    */
   onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
     const flushed = this.#track(chain)

@@ -110,8 +110,9 @@ export class DeferredStore implements DurableStore {
   }
 
   /**
-   * Does not apply the pending entries, because the head reads this at every write. The head checks its log
-   * for those entries.
+   * Whether the store may hold parts of collections, such as hash fields. Unlike the other getters, it does
+   * not first apply the delayed entries, because the head calls it at every write. The head finds the parts
+   * in those entries through its log.
    */
   get hasParts(): boolean {
     return this.#store.hasParts

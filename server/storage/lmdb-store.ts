@@ -56,17 +56,19 @@ export interface LmdbStoreOptions {
   /** A directory for this store alone, used by one process. It is created if absent. */
   readonly path: string
   /**
-   * Called when the store is durable up to `applied`, with this `memberEpoch`. The log before that position
-   * is no longer needed.
+   * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
+   * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
    */
   readonly onFlushed?: (applied: Position, memberEpoch: Epoch) => void
   /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
   readonly onFailure?: (error: Error) => void
   /**
-   * A batch is written when it reaches this size, number of keys or age. Batches are rare, so that a key that
-   * changes often is written once: each batch costs an fsync that delays the log's own fdatasync, and
-   * rewrites a page for nearly every key. The limit on keys bounds the memory of small items. Defaults: 32
-   * MiB, 16,384, 5 s.
+   * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
+   * MiB, 16,384 keys, 5 s.
+   *
+   * Batches are rare on purpose. Each batch costs an fsync, which delays the write-ahead log's own sync, and
+   * rewrites a page for nearly every key. In a large batch, a key that changes often is also written only
+   * once. The limit on keys bounds the memory if items are small.
    */
   readonly batchBytes?: number
   readonly batchKeys?: number
@@ -75,8 +77,9 @@ export interface LmdbStoreOptions {
 
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
 /**
- * The batch size for keys of a slot move. They arrive in key order, so small batches rewrite few pages twice,
- * and delay clients less.
+ * Keys that are copied from another chain in a slot move are written in smaller batches of this many keys,
+ * which delay clients less. Small batches cost little here: the keys arrive in order, so few LMDB pages are
+ * written twice.
  */
 const COPIED_KEYS = 2048
 const SNAPSHOT_PAGE_ITEMS_MAX = 2048
@@ -87,8 +90,8 @@ export class LmdbStore implements DurableStore {
   readonly #file: StoreFile
   readonly #sessions = new SessionTable()
   /**
-   * A cache of items read from LMDB. It never has a key that is in an overlay, because a write removes the
-   * key from it.
+   * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
+   * hides a newer value that is still only in memory.
    */
   readonly #recent = new RecentItems()
   readonly #batch: typeof BATCH
@@ -120,8 +123,8 @@ export class LmdbStore implements DurableStore {
       delayMs: options.batchDelayMs ?? BATCH.delayMs,
     }
     this.#file = new StoreFile(options.path)
-    // If there is no file yet, mark the overlay as cleared. Reads then skip LMDB, and the first batch creates
-    // the file.
+    // If there is no file yet, mark the in-memory changes (the overlay) as if the store had just been
+    // cleared. Reads then skip LMDB, and the first batch creates the file.
     if (this.#file.exists) this.#load()
     else this.#active.clear()
   }
@@ -269,14 +272,18 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Looks up a key in the overlays. @returns `undefined` if LMDB must be read, `null` if an overlay was
-   * cleared.
+   * Looks up a key in the overlays, which hold the changes that are not in LMDB yet. @returns `undefined` if
+   * the caller must read LMDB. Returns `null` if the key is absent because the store was cleared, which LMDB
+   * does not show yet.
    */
   #overlaid(key: Key): OverlaidItem | null | undefined {
     return this.#active.items.get(key) ?? this.#overlaidBelow(key)
   }
 
-  /** Looks up a key in the sealed overlays only. */
+  /**
+   * Looks up a key only in the batches that wait to be written to LMDB (the sealed overlays), and not in the
+   * newest changes.
+   */
   #overlaidBelow(key: Key): OverlaidItem | null | undefined {
     if (this.#active.cleared) return null
     for (const { overlay } of this.#sealed) {
@@ -287,7 +294,7 @@ export class LmdbStore implements DurableStore {
     return undefined
   }
 
-  /** Returns the visible overlays, newest first. */
+  /** Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. */
   #layers(): readonly Overlay[] {
     return visibleLayers([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
   }
@@ -321,7 +328,7 @@ export class LmdbStore implements DurableStore {
     else this.#keyCount += by
   }
 
-  /** Puts or deletes a key that the active overlay already has. */
+  /** Puts or deletes a key that already has a change in the current in-memory batch (the active overlay). */
   #rewrite(
     key: Key,
     own: OverlaidItem,
@@ -340,9 +347,9 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Opens a snapshot of the current state. The overlays are sealed, so that they no longer change, and a read
+   * Opens a snapshot of the current state. The changes in memory are frozen as a batch, and a read
    * transaction preserves the state in LMDB. Until the snapshot is closed, the file cannot reuse freed pages,
-   * and grows with every write.
+   * so it grows with every write.
    */
   snapshot(): StoreSnapshot {
     const applied = this.#applied
@@ -390,7 +397,10 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  /** Seals the active overlay as a batch, with the current position, and starts a new overlay. */
+  /**
+   * Freezes the changes in memory (the active overlay) as a batch for LMDB, together with the current log
+   * position. Later changes go to a new overlay.
+   */
   #seal(): void {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
@@ -432,7 +442,8 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Reports a failure. The overlays are kept, so that reads stay correct. The server should leave its chains.
+   * Reports that a write to the disk has failed. The unwritten changes stay in memory, so that reads stay
+   * correct. The server should leave its chains.
    */
   #fail(cause: unknown): void {
     const { path } = this.#options

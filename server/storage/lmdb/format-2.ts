@@ -34,8 +34,9 @@ export function convertFormat2(root: RootDatabase, putFormat: (writes: PreparedW
 }
 
 /**
- * Yields the rows whose keys are longer than a segment. It never yields a marker that the conversion has
- * added, because those sort before its position.
+ * Yields the rows whose keys are longer than `SEGMENT_BYTES`, which must be converted. The conversion adds
+ * marker rows with long keys meanwhile. They are never yielded, because they sort before the point that the
+ * scan has reached.
  */
 function* longRows(database: BinaryDatabase): Generator<readonly [PhysicalKey, Buffer], void> {
   for (let start = ''; ; ) {

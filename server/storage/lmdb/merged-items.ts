@@ -5,7 +5,10 @@ import type { Row } from './ordered-table.ts'
 import type { OverlaidItem, Overlay } from './overlay.ts'
 import { itemIn } from './stored-items.ts'
 
-/** Returns the visible overlays, newest first. A cleared overlay hides all older ones. */
+/**
+ * Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. If
+ * the store was cleared in one overlay, all older ones are left out.
+ */
 export function visibleLayers(overlays: readonly Overlay[]): readonly Overlay[] {
   const cleared = overlays.findIndex((overlay) => overlay.cleared)
   return cleared === -1 ? overlays : overlays.slice(0, cleared + 1)

@@ -23,11 +23,19 @@ export interface Row {
   readonly value: Buffer
 }
 
-/** One level in the tree of key segments: the rows under one marker, or the top-level rows of the table. */
+/**
+ * A key that is too long for LMDB is split into segments, which form a tree like the directories of a path
+ * (see `physical-keys.ts`). A level is one such directory.
+ */
 interface Level {
-  /** The key segments that lead to this level, concatenated. */
+  /**
+   * The beginning that all keys in this level share: the earlier segments of the long key, joined together.
+   */
   readonly before: string
-  /** The prefix of the rows in `tails`; empty for the table's own database. */
+  /**
+   * The hash with which this level's rows begin in the sub-database `tails`, which holds the ends of long
+   * keys. It is empty at the top level, whose rows are in the table's own database.
+   */
   readonly branch: string
 }
 
@@ -69,7 +77,10 @@ export class OrderedTable {
     return isLong(key) ? this.#tails.getBinaryFast(pathOf(this.#name, key).row) : this.#own.getBinaryFast(key)
   }
 
-  /** Size of the pages in use, with the long keys of all tables. The file itself never shrinks. */
+  /**
+   * Size of the LMDB pages that this table uses. It includes the whole sub-database for long keys, which all
+   * tables share. The file itself never shrinks, so it may be larger.
+   */
   get bytes(): number {
     return bytesOf(this.#own) + bytesOf(this.#tails)
   }
@@ -111,7 +122,10 @@ export class OrderedTable {
   }
 }
 
-/** Returns the row of a long key in `tails`, and the markers that lead to it. */
+/**
+ * Returns where a key that is too long for LMDB is stored: its row in the sub-database `tails`, and one
+ * marker row for each earlier segment of the key (see `physical-keys.ts`).
+ */
 function pathOf(name: TableName, key: string): { readonly row: PhysicalKey; readonly markers: Marker[] } {
   const markers: Marker[] = []
   let [branch, rest] = ['', key]

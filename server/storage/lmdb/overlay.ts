@@ -2,7 +2,10 @@ import type { Due, SessionRecord, StoreMeta } from '../../../chain/store/clean-s
 import { ExpiryIndex, OrderedKeys } from '../../../chain/store/memory-store.ts'
 import { asMillis, type Key, type Millis, type Seq, type SessionId } from '../../../protocol/ids.ts'
 
-/** The newest version of a key since the last batch. It changes in place until its overlay is sealed. */
+/**
+ * The newest version of a key that has not been written to LMDB yet. Later writes change this object in
+ * place, until its overlay is frozen as a batch for LMDB.
+ */
 export interface OverlaidItem {
   /** The value, or null if the key was deleted. */
   value: Uint8Array | null
@@ -23,8 +26,8 @@ export interface OverlayMeta extends StoreMeta {
 const ITEM_OVERHEAD_BYTES = 150
 
 /**
- * Changes that have not reached LMDB yet. The newest overlay grows, and the sealed ones below it wait to be
- * written.
+ * An overlay is a set of changes in memory that have not reached LMDB yet. New changes go to the newest
+ * overlay. Older overlays are *sealed*: they no longer change, and wait to be written.
  */
 export class Overlay {
   readonly items = new Map<Key, OverlaidItem>()
@@ -70,7 +73,10 @@ export class Overlay {
     this.#touched = true
   }
 
-  /** Notes that something other than the items has changed. */
+  /**
+   * Marks this overlay as needing a write to LMDB although no key has changed, for example because the
+   * store's metadata has.
+   */
   touch(): void {
     this.#touched = true
   }
@@ -95,10 +101,16 @@ export class Overlay {
   }
 }
 
-/** An overlay that no longer changes, with everything else that its transaction will write. */
+/**
+ * A batch of changes that is frozen and waits to be written to LMDB. It also has the metadata and the client
+ * sessions that the same transaction writes.
+ */
 export interface SealedOverlay {
   readonly overlay: Overlay
   readonly meta: OverlayMeta
-  /** The changed sessions at the time of sealing. An expired session is null. */
+  /**
+   * The client sessions that this batch changes, as they were when the batch was frozen. An expired session
+   * is null.
+   */
   readonly sessions: ReadonlyMap<SessionId, SessionRecord | null>
 }

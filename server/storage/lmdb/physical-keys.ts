@@ -26,7 +26,11 @@ export type PhysicalKey = string
 
 export const isLong = (key: string) => key.length > SEGMENT_BYTES
 
-/** Returns the marker for the first segment of a long key. It is one byte longer than any segment. */
+/**
+ * Returns the key of the marker row, which stands in for all long keys that begin with the same
+ * `SEGMENT_BYTES` bytes. It is those bytes and a zero byte, so its length tells it apart from an ordinary
+ * key.
+ */
 export const markerOf = (key: string): string => `${key.slice(0, SEGMENT_BYTES)}\0`
 
 /**
@@ -36,7 +40,8 @@ export const markerOf = (key: string): string => `${key.slice(0, SEGMENT_BYTES)}
 let lastHashed = { parent: '', segment: '', hash: '' }
 
 /**
- * Returns the *branch* of a segment: the prefix of the rows in `tails` that continue it.
+ * Returns the *branch* of one segment of a long key. The branch is a hash of the key up to and including this
+ * segment. The rest of the key is stored with that hash as its prefix, in the sub-database `tails`.
  *
  * @param parent - the branch of the previous segment. For a first segment, it is the name of the database.
  */

@@ -4,18 +4,26 @@ import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
 export const DATABASES = ['items', 'expiries', 'sessions', 'state', 'tails'] as const
 export type DatabaseName = (typeof DATABASES)[number]
 
-/** A row that represents all long keys that continue after one segment (see `physical-keys.ts`). */
+/**
+ * A row that stands in for all keys that are too long for LMDB and share the same beginning. It keeps their
+ * place in the key order (see `physical-keys.ts`).
+ */
 export interface Marker {
   readonly database: DatabaseName
   readonly row: PhysicalKey
-  /** The prefix of their rows in `tails`. */
+  /**
+   * The hash under which the rest of those long keys is stored, as a key prefix in the sub-database `tails`.
+   */
   readonly branch: string
 }
 
 const CHUNK_BYTES = 256 * 1024
 const HEADER_BYTES = 7
 const REMOVAL = -1
-/** This is added to the number of the database if the write updates a marker. */
+/**
+ * A flag in the first byte of an encoded write, which otherwise holds the number of the database. It says
+ * that the write updates a marker row for long keys (see `Marker`).
+ */
 const MARKER_FLAG = 0x80
 
 /**
@@ -28,7 +36,10 @@ export class PreparedWrites {
   readonly #full: Uint8Array<ArrayBuffer>[] = []
   #chunk = Buffer.allocUnsafeSlow(0)
   #used = 0
-  /** The markers to update at the end, by their branch. Each comes after the marker that leads to it. */
+  /**
+   * The marker rows for long keys that must be updated at the end of the transaction, by their `branch`. A
+   * marker for a later segment of a key comes after the marker for the earlier segment.
+   */
   readonly #markers = new Map<string, Marker>()
 
   put(database: DatabaseName, key: PhysicalKey, value: Uint8Array): void {
@@ -45,15 +56,18 @@ export class PreparedWrites {
     this.#add(DATABASES.indexOf(database), key, REMOVAL)
   }
 
-  /** Records that a key under this marker is put or removed. */
+  /**
+   * Notes that a long key which this marker row stands for is put or removed. The marker is then created or
+   * deleted as needed, at the end of the transaction.
+   */
   updateMarker(marker: Marker): void {
     this.#markers.set(marker.branch, marker)
   }
 
   /** Returns all writes in their order. No two chunks share memory, and no write spans two chunks. */
   end(): Uint8Array<ArrayBuffer>[] {
-    // Update inner markers first, because an outer marker exists only if it has rows, and an inner marker is
-    // such a row.
+    // A very long key has one marker row for each segment but the last. Update the markers of later segments
+    // first. A marker is kept only if rows exist under it, and the next segment's marker is such a row.
     for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
       this.#add(DATABASES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
       PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#used - 1 - branch.length)

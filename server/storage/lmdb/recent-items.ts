@@ -43,7 +43,7 @@ export class RecentItems {
   }
 
   forget(key: Key): void {
-    if (!this.#young.delete(key)) this.#old.delete(key) // its bytes count until the generation ends
+    if (!this.#young.delete(key)) this.#old.delete(key) // its size stays counted until its map is dropped
   }
 
   clear(): void {

@@ -125,7 +125,10 @@ export function writeChunks(
   }
 }
 
-/** Runs in the writing thread, so it must use nothing else of this file. */
+/**
+ * The main loop of the writer thread. The thread is started from this function's source text, so the function
+ * must not refer to anything else in this file.
+ */
 function serveJobs(
   threads: typeof Threads,
   lmdb: typeof Lmdb,
@@ -140,7 +143,7 @@ function serveJobs(
     // the thread a quarter of a busy core.
     if (os.platform() === 'linux') os.setPriority(Math.min(os.getPriority() + 5, 19))
   } catch {
-    // A sandbox may forbid it.
+    // A sandbox may forbid changing the priority. The thread then keeps its normal priority.
   }
 
   function open(file: FileOptions) {
