@@ -62,7 +62,10 @@ export const encodedRecord = (number: number, payload: Uint8Array): LogRecord =>
   payload,
 })
 
-/** The log's format needs an epoch in every record. In an `encoded` record it is unused. */
+/**
+ * A fixed epoch for `encoded` records, in which other protocols store their own bytes. The log's format
+ * requires an epoch in every record, but these records do not use it.
+ */
 const RECORD_EPOCH = asEpoch(1)
 /**
  * How many times the bytes of a new entry are processed: it is logged, sent to the successor, and applied to
@@ -210,7 +213,10 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     return !this.#isPostponed
   }
 
-  /** Notes that a read depends on this replica, here or at another server. */
+  /**
+   * Notes that clients are reading through this replica: a read has arrived, or another replica has sent a
+   * version query for its own reads.
+   */
   protected noteReader(): void {
     this.#ticksSinceRead = 0
   }

@@ -64,13 +64,14 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
 }
 
 /**
- * Describes the replica's data on disk, for the server's registration. Returns null if the replica never
- * served or its snapshot is incomplete.
+ * Describes the replica's data on disk. The server puts this into its registration, so that the manager can
+ * restart the chain from it. Returns null if the replica never served, or if its snapshot is incomplete.
  */
 export function heldBy(replica: Replica): ReplicaHost['held'] {
   const { store, log, incoming } = replica
   if (store.meta.memberEpoch === 0 || incoming !== null) return null
-  // Use `memberEpoch` too, so that a chain without any entry can also restart after a power cut.
+  // Use the last epoch of membership too, not only the epoch of the last entry. A chain that was never
+  // written has no entry, but must also be able to restart after a power cut.
   const epoch = Math.max(store.meta.memberEpoch, log.lastPosition.epoch)
   const held = { epoch: asEpoch(epoch), last: log.last, commit: log.commit.seq }
   return isDamaged(replica) ? { ...held, unreadable: replica.unreadable?.seq ?? NO_SEQ } : held

@@ -38,8 +38,9 @@ export function arrangeLinks(state: PrimaryBackup, config: ChainConfig): void {
 }
 
 /**
- * Creates the view of the primary's replica for one link. The view has its own `downstream` and its own
- * position in a chain of two. All other fields are inherited from the replica.
+ * Creates the state for the primary's link to one backup. The link reuses the chain's code, which supports
+ * only one successor. So each link gets an object that looks like the head of a chain of two: it has its own
+ * `downstream` and configuration, and inherits all other fields from the primary's replica.
  */
 function newLink(replica: Replica): Replica {
   const link: Replica = Object.create(replica)
@@ -61,11 +62,14 @@ export function onBackupLinks(state: PrimaryBackup, from: ServerId, message: Lin
 }
 
 /**
- * Returns the newest position of this log that the other log, which ends at `last`, may also contain. Each
- * log holds a prefix of the entries of an epoch's primary. So both ends find where their logs diverge within
- * a few rounds, and drop no entry that both have (Raft §5.3 backs up by terms in the same way). This matters
- * because a common entry may be committed. It would be lost if a backup dropped it and then became the
- * primary.
+ * Returns the newest position of this log that may also be in another member's log, which ends at `last`.
+ *
+ * Primary and backup use this in turns to find where their logs diverge (Raft §5.3 backs up by terms in the
+ * same way). A few rounds are enough, because for each epoch a log holds a prefix of the entries of that
+ * epoch's primary.
+ *
+ * No entry that both logs have is dropped. Such an entry may be committed, and would be lost if a backup
+ * dropped it and then became the primary.
  */
 export function meetingPoint(log: Log, last: Position): Position {
   for (let seq = Math.min(last.seq, log.last); seq >= log.base.seq; seq--) {
@@ -112,8 +116,9 @@ function leastDurable({ config, replica, links }: PrimaryBackup, without: Server
 }
 
 /**
- * Sends each backup the entries that it lacks. The durable seq of the other members is sent only with entries
- * or a heartbeat.
+ * Sends each backup the entries that it lacks. A message also says how far the log is durable at the other
+ * members. That number is updated only when entries or a heartbeat are due, so that it causes no extra
+ * message.
  */
 export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state

@@ -24,13 +24,16 @@ export interface Round {
 }
 
 export interface PrimaryBackup {
-  /** This member's replica. Its configuration is the result of `viewOf` for this member. */
+  /**
+   * This member's state, in the form that the chain's code uses. Its configuration is not the real one, but
+   * the chain that `viewOf` builds for this member.
+   */
   readonly replica: Replica
   /** The configuration as the manager wrote it. */
   config: ChainConfig | null
   /**
-   * For each backup and the joiner, the view of the primary's replica that its link uses. It is empty at a
-   * backup.
+   * At the primary, the state of the link to each backup and to a joining server. Each value looks like the
+   * head of a chain of two (see `newLink`). At a backup, the map is empty.
    */
   readonly links: Map<ServerId, Replica>
   /**

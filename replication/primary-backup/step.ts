@@ -45,7 +45,10 @@ import {
 } from './reads.ts'
 import { isPrimary, type PrimaryBackup, viewOf } from './state.ts'
 
-/** Applies one event. Same state and event, same effects. Changes `state` and `out`, nothing else. */
+/**
+ * Handles one event. It is deterministic: the same state and event always give the same effects. It changes
+ * only `state` and `out`.
+ */
 export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): void {
   const { replica } = state
   switch (event.type) {
@@ -165,8 +168,8 @@ function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, 
 
 /**
  * Links a backup to a new primary. The backup may have uncommitted entries of the old primary, and must drop
- * them. The chain's code asserts that a serving member never has more entries than its new predecessor. So
- * the backup counts as not serving during `onLinkAccept`.
+ * them. But the reused chain code asserts that a serving member never drops entries. So the backup is marked
+ * as not serving while `onLinkAccept` runs.
  */
 function onPrimaryAccept(
   { replica }: PrimaryBackup,

@@ -28,14 +28,19 @@ export type QuorumCommand =
     }
   /** Deletes keys that the leader found expired, unless they have been written again. */
   | { readonly type: 'expire'; readonly wallMs: Millis; readonly keys: readonly Key[] }
-  /** Deletes the parts of deleted collections. Every replica finds the same parts. */
+  /**
+   * Deletes some of the parts, such as hash fields, that deleted collections have left behind. The command
+   * need not list them, because every replica finds the same parts in its store.
+   */
   | { readonly type: 'empty-tombstones' }
   /** Expires client sessions that have been idle for too long. */
   | { readonly type: 'expire-sessions'; readonly sessions: readonly SessionId[] }
 
 /**
- * The first byte of an encoded command. A `write` has no owner field. A `usersWrite` begins with its owner.
- * An `orderedWrite` also has the owner, and its identity lists the requests that must precede it.
+ * The first byte of an encoded command, which gives its type. A write has three encodings:
+ * - `write` does not name the user who sent it (its owner).
+ * - `usersWrite` begins with the owner.
+ * - `orderedWrite` has the owner too, and also lists the client's requests that must be executed before it.
  */
 const KIND = {
   write: 0,

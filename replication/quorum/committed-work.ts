@@ -1,9 +1,10 @@
 import type { Scheduler, WorkQueue } from '../../server/scheduler.ts'
 
 /**
- * Applies committed commands in order. Every member runs the clients' programs, and one message from the
- * leader can commit hundreds of them. So programs go through the scheduler, and later commands queue behind
- * them. Otherwise the member would miss its heartbeats.
+ * Applies committed commands in order. Some commands are programs, such as Lua scripts, which every Raft
+ * member must run itself. One message from the leader can commit hundreds of them, and running them all at
+ * once would make the member miss its heartbeats. So programs go through the server's scheduler, and later
+ * commands queue behind them.
  */
 export class CommittedWork {
   readonly #queue: WorkQueue

@@ -7,8 +7,8 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, type Epoch, type ServerId } from '../../protocol/ids.ts'
 
 /**
- * Returns the epoch that clients see in a Raft term. It is above the manager's epoch, and grows with the
- * term.
+ * Converts a Raft term to the epoch of the configuration that clients get. Clients accept only a higher
+ * epoch, so the result grows with the term, and is above the epoch of the manager's own configuration.
  */
 export const epochOf = (term: number): Epoch => asEpoch(1 + term)
 

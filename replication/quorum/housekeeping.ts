@@ -16,7 +16,8 @@ export class Housekeeping {
   /** The session after which the search for idle sessions continues, or null if no search is in progress. */
   #sessionsAfter: SessionId | null = null
   /**
-   * Number of proposed commands that are not applied yet. Until it is 0, new commands would only repeat them.
+   * How many cleanup commands the leader has proposed that are not applied yet. It proposes no new ones until
+   * this is 0, because they would find the same keys and sessions again.
    */
   #pending = 0
 
@@ -24,7 +25,10 @@ export class Housekeeping {
     this.#heard.set(session, nowMs)
   }
 
-  /** Called when a command was applied or refused, perhaps that of an earlier leader. */
+  /**
+   * Called when a cleanup command was applied or refused. An earlier leader may have proposed that command,
+   * so the count may already be 0.
+   */
   done(): void {
     if (this.#pending > 0) this.#pending--
   }

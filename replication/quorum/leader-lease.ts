@@ -18,7 +18,8 @@ import { DRIFT_BOUND, ELECTION_MIN_MS } from './limits.ts'
  */
 export class LeaderLease {
   /**
-   * The heartbeat rounds of the current term, ascending. Rounds before the newest confirmed one are dropped.
+   * When each round of heartbeats of the current term began, oldest first. Once a majority has answered a
+   * round, the earlier rounds are dropped.
    */
   #rounds: { readonly round: number; readonly atMs: number }[] = []
   #term = -1
@@ -44,7 +45,10 @@ export class LeaderLease {
     if (known > 0) this.#rounds = this.#rounds.slice(known)
   }
 
-  /** When the newest confirmed round began; null if there is none. */
+  /**
+   * Returns the start time of the newest round of heartbeats that a majority has answered, or null if there
+   * is none.
+   */
   confirmedAtMs(raft: Raft): number | null {
     const [oldest] = this.#rounds
     if (raft.role.type !== 'leader' || raft.term !== this.#term || oldest === undefined) return null
@@ -77,7 +81,10 @@ export class Loyalty {
     return this.#leaderHeard ? this.#heardAtMs : null
   }
 
-  /** Called when the core has handled a message. */
+  /**
+   * Called after the Raft core has handled a message. If it came from the current leader, the period in which
+   * this member refuses to vote starts again.
+   */
   took(raft: Raft, from: MemberId, message: RaftMessage, nowMs: Millis): void {
     const leads = message.type === 'append-entries' || message.type === 'snapshot-chunk'
     if (!leads || raft.leader !== from || raft.term !== message.term) return

@@ -52,8 +52,8 @@ interface QuorumOptions extends HostOptions {
 }
 
 /**
- * Most ticks that are made up after a pause. Further ticks are dropped, so that waiting messages are handled
- * before a timeout fires.
+ * After a pause of the process, Raft gets at most this many of the timer ticks that it has missed. The rest
+ * are dropped, so that the messages which arrived meanwhile are handled before a timeout fires.
  */
 const TICKS_AT_ONCE_MAX = 4
 
@@ -82,7 +82,10 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   #ticks = 0
   #proposals: { readonly id: ProposalId; readonly command: Uint8Array }[] = []
   #proposalCount = 0
-  /** The client request of each proposal, or null for a housekeeping command. */
+  /**
+   * For each command that was proposed to Raft, the client request to answer. It is null for the leader's own
+   * cleanup commands, such as the deletion of expired keys.
+   */
   readonly #askers = new ShortLivedMap<ProposalId, RequestId | null>()
   /** The request that waits for each entry of this leader, by index. */
   readonly #waiters = new ShortLivedMap<number, RequestId>()
@@ -105,7 +108,10 @@ export class QuorumHost extends BaseHost<RaftMessage> {
 
   // State that the server and the read path use.
 
-  /** Null before the group is formed, and after the disk has failed. */
+  /**
+   * The state of the Raft core. It is null until the first configuration has named the group's members, and
+   * after the disk has failed.
+   */
   get raft(): Raft | null {
     return this.#failed ? null : (this.#raftHost?.raft ?? null)
   }
@@ -283,8 +289,9 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   }
 
   /**
-   * Whether a message may be passed to the Raft core. The leader's lease is safe only because some vote
-   * requests are not.
+   * Whether a message may be passed to the Raft core. With leader leases, vote requests are ignored for a
+   * while after each message from the leader. Otherwise a new leader could be elected while the old one still
+   * has its lease.
    */
   protected mayHeed(message: RaftMessage): boolean {
     return !this.#withLease || this.#loyalty?.forbids(message, this.#nowMs) === false
@@ -401,7 +408,9 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
     const waiter = this.#waiters.get(at.seq)
     if (waiter === undefined) return
-    // The waiter belongs to this entry, because all waiting requests fail when the leader's term ends.
+    // The request that waits at this log index is certainly the one that proposed this entry. Another
+    // leader's entry could have the same index, but all waiting requests are failed when this member stops
+    // being the leader.
     this.#waiters.delete(at.seq)
     this.#writes++
     if (answer !== null) this.reply(waiter, answer)

@@ -19,8 +19,9 @@ export class QuorumLog implements RecordLog {
   #last = 0
   #forgetAt: number | null = null
   /**
-   * For each received snapshot that is not on the disk yet, the records that must follow it. A record may say
-   * that a snapshot has replaced the log only after that snapshot is durable.
+   * Log records that are held back while a snapshot from the leader is written to the disk, with one list for
+   * each such snapshot. They include the record which says that the snapshot has replaced the log. That
+   * record must not reach the disk before the snapshot does.
    */
   #replacing: LogRecord[][] = []
 
@@ -51,7 +52,10 @@ export class QuorumLog implements RecordLog {
     this.#replacing.push([])
   }
 
-  /** Appends the records that were held back for the oldest snapshot, which is now durable. */
+  /**
+   * Called when the oldest pending snapshot from the leader is on the disk. Appends the log records that were
+   * held back until then.
+   */
   stateFlushed(): void {
     for (const record of this.#replacing.shift() ?? []) this.#persist(record)
   }
@@ -77,7 +81,8 @@ export class QuorumLog implements RecordLog {
   }
 
   /**
-   * Returns true once, when the record of `forget` has become durable. The emptied store may then be flushed.
+   * Whether the record that `forget` wrote, which cancels all earlier records, has just become durable. It
+   * returns true only once. The caller may then write the emptied store to the disk.
    */
   hasForgotten(durable: number): boolean {
     if (this.#forgetAt === null || durable < this.#forgetAt) return false

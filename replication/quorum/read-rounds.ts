@@ -10,8 +10,9 @@ export interface WaitingRead {
 }
 
 /**
- * Strong reads that wait for a read index (ReadIndex). The reads of one iteration share one request to the
- * Raft core, and the core lets several requests share one heartbeat round.
+ * Strong reads that wait until the leader confirms its commit index (Raft's ReadIndex). All reads of one
+ * event loop iteration share one request to the Raft core. The core in turn lets several requests share one
+ * round of heartbeats.
  */
 export class ReadRounds {
   /** Reads that the next request will cover: new reads, and retried ones. */

@@ -20,7 +20,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { DeferredStore } from '../../server/storage/deferred-store.ts'
 import { ReadRounds, type WaitingRead } from './read-rounds.ts'
 
-/** The part of the member that reads need. */
+/** The fields and methods of a Raft member (`QuorumHost`) that the read path uses. */
 interface ReadingHost {
   readonly raft: Raft | null
   readonly store: DeferredStore
@@ -40,7 +40,10 @@ interface ReadingHost {
 type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
 
 export class QuorumReads {
-  /** Counters with the names of a chain's: a request to the leader is a `versionQuery`. */
+  /**
+   * Counters for the server's status. They have the same names as a chain's counters, so asking the leader
+   * for its commit index counts as a `versionQuery`.
+   */
   readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0 }
   readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
@@ -75,8 +78,8 @@ export class QuorumReads {
   }
 
   /**
-   * Whether the applied state is new enough. If not, the read becomes a strong one, which is never behind
-   * what the client has seen.
+   * Whether this member's store is fresh enough to answer the read at once. If not, the read asks the leader
+   * like a strong read. Its result is then never older than what the client has already seen.
    */
   #mayAnswerHere({ consistency, atLeast }: ReadOptions): boolean {
     const { nowMs, heardAtMs, store } = this.#quorumHost
@@ -102,12 +105,16 @@ export class QuorumReads {
    */
   #leads(): boolean {
     const { raft, nowMs, leaseUntilMs } = this.#quorumHost
-    // A follower may already have returned a committed entry that is still queued here.
+    // Do not answer while committed entries still wait to be applied here. A follower may already have
+    // applied one of them, and returned its value to a client.
     if (this.#quorumHost.committed.count > 0) return false
     return raft?.role.type === 'leader' && nowMs < leaseUntilMs && raft.commit >= raft.role.noopIndex
   }
 
-  /** Called at the end of an iteration. */
+  /**
+   * Asks Raft for one read index for all reads that have arrived since the last call. Called at the end of
+   * each event loop iteration.
+   */
   ask(askRead: (id: ReadId) => void): void {
     const id = this.#rounds.ask()
     if (id === null) return

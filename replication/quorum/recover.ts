@@ -21,8 +21,8 @@ export function recover(
   const found = log.read(records)
   const torso = store.meta.receivingSnapshot
   if (torso) {
-    // The store has an incomplete snapshot, which the log cannot repair. Start empty: a quorum without this
-    // member has the data.
+    // The process stopped while it wrote a snapshot to the store, and the log cannot repair that. Start with
+    // an empty store. The other members, which form a majority, still have the data.
     store.clear()
     store.setMeta({ receivingSnapshot: false })
   }
@@ -38,8 +38,9 @@ export function recover(
 }
 
 /**
- * Raises the stored term to that of the snapshot. The store may reach the disk before the term does, and then
- * this member has not voted in that term.
+ * Returns the stored Raft term and vote, but raises the term to that of the snapshot if it is lower. That can
+ * happen after a crash, because the store may reach the disk before the record of the new term. The member
+ * cannot have voted in that term yet, so the vote is null.
  */
 export const atLeast = (
   hardState: StoredRaft['hardState'],

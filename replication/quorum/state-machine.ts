@@ -20,7 +20,10 @@ import { asMillis, type Key, type Position } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
-/** The inputs besides the state that determine a command's effect. */
+/**
+ * What a command's effect depends on besides the store and the command itself. It must be the same at every
+ * replica.
+ */
 interface Rules {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
@@ -131,8 +134,8 @@ function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): F
 }
 
 /**
- * Returns the reply to a request that must not be executed, such as a retry (exactly once, trap 13). Returns
- * null if the request may be executed.
+ * Returns the reply to a request that must not be executed. For example, a retry gets the stored result of
+ * its first attempt (docs/PROTOCOL.md, trap 13). Returns null if the request may be executed.
  */
 function answerWithout(
   store: CleanStore,
@@ -154,7 +157,9 @@ function answerWithout(
     return failure('BAD_ARGUMENT', message)
   }
   const isFull = results.count >= limits.sessionResultsMax || results.bytes >= limits.sessionResultBytesMax
-  // Never refuse the oldest unanswered request: only after its reply can the stored results be dropped.
+  // Refuse a write if its session stores too many results, but never the client's oldest unanswered request.
+  // The client can confirm results only up to that request, so later results cannot be dropped before it is
+  // answered.
   if (!isFull || requestNumber === answeredBelow)
     return refuseUnlessLogged(identity, (earlier) => results.result(earlier))
   return failure(

@@ -19,7 +19,7 @@ const LENGTH_BYTES = 4
 const CHAIN = asChainId('store')
 const EPOCH = asEpoch(0)
 
-/** The position of a store in Raft's terms. */
+/** Returns the position of the store's last applied entry as a Raft log index and term. */
 export const metaOf = ({ meta }: CleanStore): SnapshotMeta =>
   ({ lastIndex: meta.applied.seq as number, lastTerm: meta.applied.epoch as number }) as SnapshotMeta
 
