@@ -64,7 +64,10 @@ export function faultTargetOf(cluster: SimCluster) {
     ...ordersOf(cluster),
     override: (chain: string) => override(cluster, chain),
     copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
-    /** Routes the coordinators' addresses to a different cluster, or back to ours, for the data servers. */
+    /**
+     * With `true`, the data servers reach a different cluster's coordinator at our coordinators' addresses.
+     * With `false`, they reach ours again.
+     */
     giveAddressesAway: (away: boolean): void => {
       if (!away) return other?.giveAddressesBack()
       other ??= new OtherCluster(cluster)
@@ -80,12 +83,15 @@ export function faultTargetOf(cluster: SimCluster) {
   }
 }
 
-/** The operator commands that the nemesis can issue. */
+/** The operator commands that the fault injector can issue. */
 function ordersOf(cluster: SimCluster) {
   let drains = 0
   let wanted = cluster.shape.replicationFactor
   return {
-    /** Drains a server. Every second drain starts at once, without waiting for a replacement. */
+    /**
+     * Drains a server: removes it from its chains. Every second drain starts at once, without waiting for a
+     * replacement.
+     */
     drain: (name: string) => cluster.operator.drain(name, drains++ % 2 === 0 ? 'at-once' : 'once-replaced'),
     undrain: (name: string) => cluster.operator.undrain(name),
     /** Sets the replication factor of all chains. Null restores the initial value. */
@@ -95,8 +101,8 @@ function ordersOf(cluster: SimCluster) {
       wanted = next
     },
     /**
-     * Orders slots to be moved to a chain, including some in active use. @returns a function that cancels the
-     * order.
+     * Orders that a range of hash slots moves to the chain `to`. The range includes keys that clients are
+     * using. @returns a function that cancels the order.
      */
     moveSlots: ({ to, from, share }: { to: string; from: number; share: number }): (() => void) => {
       const used = cluster.groups.inUse.map(({ counter }) => slotOf(counter))
@@ -140,8 +146,8 @@ function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig |
 }
 
 /**
- * Resets a chain, and seeds it from the running server with the newest data. Like the real manager, it
- * refuses while a member is alive.
+ * Forces a dead chain to start again with the data of one running server: the one whose data is newest. Like
+ * the real manager, it refuses while a member of the chain is alive.
  */
 function override(cluster: SimCluster, chain: string): boolean {
   const config = cluster.observer.tree.config(chain)
@@ -164,8 +170,8 @@ function override(cluster: SimCluster, chain: string): boolean {
 }
 
 /**
- * Resolves a chain name from a fault plan, which knows only the initial chains. A removed chain is replaced
- * by the newest one.
+ * Returns the chain that a fault should hit. A fault plan names only the chains that existed at the start. If
+ * the named chain has been removed, the newest chain is used instead.
  */
 export const presentChain = (
   cluster: { readonly chains: readonly string[]; config(chain: string): ChainConfig | null },

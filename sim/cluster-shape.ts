@@ -20,28 +20,43 @@ export interface ClusterShape {
   readonly followsTimeout?: boolean
   /** Range of a client's pause between an answer and its next request. */
   readonly thinkMs: readonly [number, number]
-  /** Share of the clients that have no session: their writes may end with an unknown outcome. */
+  /**
+   * Share of the clients that write without a session. They cannot retry safely, so their writes may end with
+   * an unknown outcome.
+   */
   readonly plainClients: number
-  /** Number of clients that also pipeline writes. Their writes carry an identity. */
+  /**
+   * Number of clients that also pipeline writes: they send several without waiting for the answers. These
+   * writes belong to a session, so they can be retried.
+   */
   readonly pipeliningClients: number
-  /** Share of the clients that serve reads from their cache while they hold a delegation. */
+  /**
+   * Share of the clients that answer reads from their cache while they hold a delegation (a time-limited
+   * permission to cache a key).
+   */
   readonly cachingClients: number
   /**
-   * Whether caching clients have the cluster's secret. After a lost recall, a client without it gets no
-   * delegations for a while, which would hide bugs in their use.
+   * Whether caching clients have the cluster's secret, so that servers trust them. An untrusted client that
+   * misses an invalidation may not cache for a while, which would hide bugs in caching.
    */
   readonly trustedCaches: boolean
-  /** How long a delegation lasts. A longer time lets more faults happen during a delegation. */
+  /**
+   * How long a client may cache a key (the length of a delegation). With a longer time, more faults happen
+   * while keys are cached.
+   */
   readonly delegationMs: number
-  /** Share of the delegation recalls that never reach the client. */
+  /** Share of the recalls (messages that tell a client to stop caching a key) that never reach the client. */
   readonly lostRecalls: number
   /** Share of the writes whose key another client reads while they are in flight. */
   readonly echoShare: number
   /** Share of the operations that use a boundary value for a time, a number or a size. */
   readonly edgeShare: number
-  /** True: some keys hold hashes. */
+  /** Whether some keys store their value in a hash (Redis's map type). */
   readonly hashes: boolean
-  /** True: messages and log records are encoded and decoded. */
+  /**
+   * Whether messages and log records are encoded to bytes and decoded again, instead of being passed as
+   * objects.
+   */
   readonly codec: boolean
   /** A coordinator takes a snapshot after this many entries. */
   readonly snapshotEntries: number

@@ -42,14 +42,21 @@ import { ZnodeRun, ZnodeWorkload } from './znode-client/znode-workload.ts'
 const TICK_MS = 50
 const ZOOKEEPER_TICK_MS = 500
 const MANAGER_ROUND_MS = 250
-/** A short time, so that some requests arrive after their chain has been removed. */
+/**
+ * How long the manager waits before it removes a chain that has no slots left. The time is short, so that
+ * some requests arrive after the chain is gone.
+ */
 const LINGER_MS = 300
 /**
- * The quorum protocol truncates its log whenever the store is flushed to disk. A short delay makes that
- * frequent, so that members often need entries that are already deleted.
+ * Delay before a store flushes to disk, in runs of the quorum protocol. That protocol truncates its log after
+ * each flush. So with a short delay, a lagging member often needs entries that are already deleted, which we
+ * want to test.
  */
 const QUORUM_BATCH_MS = 500
-/** A limit so low that pipelined writes fill the session, and the head answers OVERLOADED. */
+/**
+ * A limit on the write results that a client session may hold. It is so low that pipelined writes reach it,
+ * and the head answers OVERLOADED.
+ */
 const SESSION_RESULTS_FEW = 16
 
 interface SimClusterOptions {
@@ -63,12 +70,16 @@ interface SimClusterOptions {
    * If false, clocks may drift by more than leases allow, so lease guarantees do not apply. Default: true.
    */
   readonly leasesHold?: boolean
-  /** If false, slots move, so weak reads of one key may go to chains with unrelated seqs. Default: true. */
+  /**
+   * If false, keys may move between chains. Weak reads of one key may then return log positions of different
+   * chains, which cannot be compared. Default: true.
+   */
   readonly slotsStay?: boolean
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
   readonly makeHost?: MakeSimHost
   /**
-   * Creates an extension for each data server. The extension's programs replace those of the native clients.
+   * Creates an extension, such as the Redis listener, for each data server. The servers then run the
+   * extension's programs instead of `runSimProgram`.
    */
   readonly extend?: (site: SimSite) => ServerExtension
   /**
@@ -78,7 +89,7 @@ interface SimClusterOptions {
   readonly onFailure?: (failure: SimulationFailure) => void
 }
 
-/** The invariant checker of each replication protocol. Null means that the chain observer does the checks. */
+/** The invariant checker of each replication protocol. Null means that `ChainObserver` does the checks. */
 const GROUPS: Record<
   Replication,
   (new (...args: ConstructorParameters<typeof CopyGroups>) => CopyGroups) | null
@@ -105,7 +116,10 @@ const GROUPS: Record<
 export class SimCluster extends World {
   readonly shape: ClusterShape
   readonly observer: Observer
-  /** The checker for protocols other than chain replication. Null for chains. */
+  /**
+   * Checks the invariants if the cluster runs the quorum or the primary/backup protocol. Null for chain
+   * replication.
+   */
   readonly copies: CopyGroups | null
   readonly coordinators: readonly SimCoordinator[]
   readonly managers = new Map<string, SimManager>()
@@ -406,16 +420,16 @@ export class SimCluster extends World {
     const { tree } = this.observer
     const { options } = tree
     const orders = tree.tree.nodes.get(PATHS.slotOrders)?.children.size ?? 0
-    // After a recovery, the options may list only chains that were already removed. The other chains then
-    // stay.
+    // After the coordinators' data was rebuilt, the cluster's options may list only chains that were already
+    // removed. The manager then keeps the existing chains, so `wanted === 0` also counts as done.
     const wanted = this.chains.filter((chain) => options === null || isWanted(options, chain)).length
     const isMoving = this.chains.some((chain) => tree.config(chain)?.moving !== undefined)
     return orders === 0 && !isMoving && (wanted === 0 || wanted === this.chains.length)
   }
 
   /**
-   * Runs an observer check inside an iteration of this process. A violation aborts the iteration, unless
-   * `onFailure` is set.
+   * Runs an invariant check while this process handles an event. A violation is thrown inside the process and
+   * ends it, unless `onFailure` is set.
    */
   #see(process: SimProcess, look: () => void): void {
     if (this.#options.onFailure === undefined) look()
@@ -447,7 +461,7 @@ export class SimCluster extends World {
   }
 
   protected override onBug(process: SimProcess, error: unknown): void {
-    // The line begins with the process, so the message need not name it again.
+    // The failure's text begins with the name of the process, so remove that name from the error's message.
     const what = error instanceof Error ? error.message.replace(`: ${process.name}: `, ': ') : String(error)
     this.fail(kindOf(error), `${process.name}: ${what}`, error instanceof Error ? callsOf(error) : '')
   }

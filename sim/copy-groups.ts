@@ -8,7 +8,7 @@ import { CommittedLog } from './observer/committed-log.ts'
 import { must } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** Creates the host of a replication protocol for one incarnation of a process. */
+/** Called at each start of a simulated server. Returns the factory for the objects that run its replicas. */
 export type MakeSimHost = (process: SimProcess) => MakeHost
 
 /**
@@ -20,7 +20,7 @@ export abstract class CopyGroups {
   /** All servers of the cluster, also those that are added later. */
   protected readonly servers: readonly SimDataServer[]
   protected readonly logs: ReadonlyMap<ChainId, CommittedLog>
-  /** The invariant that is violated if two replicas differ. */
+  /** The name of the invariant to report if two replicas have applied different entries. */
   protected abstract readonly sameness: InvariantName
 
   constructor(servers: readonly SimDataServer[], chains: readonly ChainId[]) {

@@ -24,7 +24,7 @@ export const EDGES = {
   valueBytes: upTo(VALUE_BYTES_MAX),
   /** How many short keys fit into one command. */
   keysPerCommand: upTo(COMMAND_KEY_BYTES_MAX / COUNTED_KEY_BYTES_MIN, 1),
-  /** Time at which a key expires. A later time than the greatest is replaced by the greatest. */
+  /** The expiry time of a key. A time above `greatest` is not an error, but is lowered to `greatest`. */
   expiresAtMs: { ...upTo(MILLIS_MAX, 1), beyond: 2 ** 60 },
   durationMs: upTo(MILLIS_MAX, 1),
   amount: upTo(NUMBER_MAX, -NUMBER_MAX),

@@ -10,7 +10,8 @@ import { ephemeralsOf } from './znode-client/ephemerals.ts'
 const ANSWERED_WITHIN_S = 30
 const READ_WITHIN_S = 60
 /**
- * Search limit for the history of one key group, in configurations. Nearly all need fewer than a thousand.
+ * Greatest number of search states that the linearizability checker may visit for one group of keys. Nearly
+ * all groups need fewer than a thousand.
  */
 const CONFIGURATIONS_MAX = 300_000
 

@@ -1,5 +1,6 @@
 /**
- * Gives each distinct text a small number, so that whole states are small numbers too, or rows of them.
+ * Gives each distinct text a small number. A search can then store and compare a serialized state as one
+ * number.
  */
 export class Interner<Value> {
   readonly #ids = new Map<string, number>()

@@ -28,8 +28,9 @@ const SESSION_TIMEOUT_MS = 4000
 const NOTICED_MS = [2_000, 30_000] as const
 
 /**
- * A simulated operator. It drains servers and overrides the rules by writing znodes, as `catenary chain`
- * does. Each order is retried until it succeeds.
+ * A simulated human operator. It gives orders to the manager by writing znodes, as `catenary chain` does: for
+ * example, to remove a server from its chains or to reset a dead chain. Each order is retried until it
+ * succeeds.
  */
 export class SimOperator {
   readonly process: SimProcess
@@ -126,8 +127,9 @@ export class SimOperator {
   }
 
   /**
-   * Does what `catenary coordinator recover --from-servers` does. Retries until the result is unambiguous and
-   * no other client has changed the tree meanwhile.
+   * Rebuilds the coordinators' lost data from what the data servers know, as `catenary coordinator recover
+   * --from-servers` does. Retries until the result is unambiguous and no other client has changed the tree
+   * meanwhile.
    */
   recover(servers: readonly SimDataServer[]): void {
     this.#isRecovering = true
@@ -139,7 +141,8 @@ export class SimOperator {
     try {
       if (this.#session !== null && (await recoverTree(this.#session, servers))) {
         this.#isRecovering = false
-        // Repeat the last order, because it may have been lost with the tree before any server saw it.
+        // Order the last replication factor again. If no server had seen that order, it was lost with the
+        // coordinators' data and could not be recovered.
         if (this.#replicas !== null) void this.#scale(this.#replicas)
         return
       }

@@ -11,9 +11,10 @@ const SERVER = 'other-n1'
 const CLUSTER_ID = 'another'
 
 /**
- * A second cluster on the same network: one coordinator with its manager, and one data server. Our data
- * servers reach it when a fault reassigns our coordinators' addresses. In its first incarnation it looks like
- * our coordinators after a disk loss, with a fresh server that registers first. Later it has its own history.
+ * A second cluster on the same network: one coordinator with its manager, and one data server. A fault gives
+ * it our coordinators' addresses, to test that our data servers refuse to join it. The first time, it looks
+ * like our own coordinators after a disk loss, where a new server has registered first. Later it has a
+ * history of its own.
  */
 export class OtherCluster {
   readonly #ours: SimCluster
@@ -39,7 +40,10 @@ export class OtherCluster {
     ours.observer.watch(COORDINATOR, () => this.#look())
   }
 
-  /** OneCluster: none of our servers has written anything to its coordinator. */
+  /**
+   * Checks the invariant OneCluster: none of our servers has written anything to the other cluster's
+   * coordinator.
+   */
   #look(): void {
     const servers = this.#coordinator.member?.tree.nodes.get(PATHS.servers)?.children ?? []
     for (const name of servers)

@@ -16,8 +16,9 @@ export class PrimaryBackupGroups extends CopyGroups {
 
   protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
     checkSurvives(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {
-      // The store applies entries late. This one may have committed in an earlier epoch, before this member
-      // joined.
+      // We see an entry only when a store applies it, which can be long after its commit. A member that is
+      // not serving yet need not hold an entry of an earlier epoch, because it may have joined after that
+      // commit.
       if (!member.serving && entry.epoch < (stateAt(server, chain)?.config?.epoch ?? 0)) return true
       const found = this.servers.find(({ id }) => id === member.server)
       const replica = found === undefined ? null : (stateAt(found, chain)?.replica ?? null)

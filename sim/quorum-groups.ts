@@ -75,7 +75,7 @@ const memberAt = (server: SimDataServer, chain: ChainId) => ({
   tree: null,
 })
 
-/** A group as the observer of Raft sees it. */
+/** Presents the servers of one Raft group in the form that `RaftObserver` expects. */
 const membersOf = (servers: readonly SimDataServer[], chain: ChainId) => ({
   servers: [],
   get coordinators() {

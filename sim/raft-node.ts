@@ -70,7 +70,10 @@ export type RaftEffect =
 type WantedPart = Parameters<RaftOutbox['readSnapshot']>[1]
 type EffectOf<Type extends RaftEffect['type']> = Extract<RaftEffect, { type: Type }>
 
-/** The effects of one step of the core, in order. */
+/**
+ * The effects that Raft requested while it handled one event, in order: messages to send, disk writes and so
+ * on.
+ */
 export class RaftEffects {
   readonly all: readonly RaftEffect[]
 
@@ -106,7 +109,7 @@ interface HeldMessage {
 
 export class RaftNode {
   readonly id: MemberId
-  /** The core of this incarnation; while the member is down, that of its last one. */
+  /** The member's Raft state. While the member is down, this is its state from before the crash. */
   raft: Raft
   up = true
   /** The disk as a power cut would leave it. */
@@ -115,9 +118,12 @@ export class RaftNode {
   written: RaftDisk
   /** Writes that have not reached the disk yet, oldest first. */
   pending: readonly RaftWrite[] = []
-  /** Messages that wait for a write. */
+  /** Outgoing messages that are held back until the disk write that they depend on is durable. */
   held: readonly HeldMessage[] = []
-  /** The newest write that the disk has reported as durable. Writes count from 1 in each incarnation. */
+  /**
+   * The id of the newest write that the disk has reported as durable. Ids start again at 1 after each
+   * restart.
+   */
   lastDurable = 0
   readonly #options: RaftNodeOptions
   #staged: Uint8Array[] = []

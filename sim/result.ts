@@ -52,7 +52,7 @@ export interface SimulationResult {
   readonly operations: Counts
   /** Operations on the coordinators' tree. */
   readonly znodeOperations: Counts
-  /** Null: the run had no Redis clients. */
+  /** The results of the Redis clients, or null if the run had none. */
   readonly redis: RedisResult | null
   /** Outcomes of the reads in ZooKeeper's "ready znode" recipe (see znode-client/ready-file.ts). */
   readonly readings: ReadyCounts

@@ -73,7 +73,8 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       ...shape,
       clients: plan.clients,
       followsTimeout: plan.kinds.includes('session-timeout'),
-      // The check of the write order uses versions, which works only if no write can be lost.
+      // Pipelining clients check the order of their writes by comparing versions. That works only if no write
+      // can be lost, so otherwise the run has no such clients.
       pipeliningClients: promisesOf(plan).writesStay ? shape.pipeliningClients : 0,
       znodeClients: promisesOf(plan).treeStays ? shape.znodeClients : 0,
     },
@@ -96,8 +97,8 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
 /** Pauses of clients while the cluster recovers, which may take minutes. */
 const REST_MS = [10, 300] as const
 /**
- * Range of the pauses of very busy clients, which fill batches and queues. Such a run is expensive, so it is
- * shorter.
+ * Range of the pause between two operations of a very busy client, in ms. Such clients fill the servers'
+ * batches and queues. A run with them is expensive, so it is shorter.
  */
 const HASTE = [1, 20] as const
 const HASTE_IS_SHORT = 4
@@ -124,7 +125,8 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     echoShare: rng.fork('echoes').pick([0, 0.3, 1]),
     edgeShare: edges.pick([0.02, 0.1, 0.3]),
     hashes: rng.fork('hashes').chance(0.3),
-    // Use the codec more often, so that boundary values are also encoded and decoded.
+    // Whether messages are encoded to bytes. The second chance makes that frequent enough for boundary values
+    // to pass through the encoding too.
     codec: rng.chance(0.05) || edges.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
@@ -157,14 +159,16 @@ function drawReplication(
 }
 
 /**
- * Share of the runs that are election storms. If elections are the only allowed fault, every run is a storm.
+ * Share of the runs that are election storms: runs with only coordinators and frequent Raft elections. If
+ * elections are the only allowed fault, every run is a storm.
  */
 const STORM_SHARE = 1 / 8
 
 function isStorm(rng: Rng, options: SimulationOptions): boolean {
   const { plan, faults } = options
   if (plan !== undefined) return plan.storm === true
-  // A storm uses its own cluster shape, so it is not drawn if the caller has specified one.
+  // An election storm needs a cluster of its own kind. So no storm is drawn if the caller has described the
+  // cluster or asked for Redis clients.
   if (isDescribed(options) || options.redis === true) return false
   if (faults !== undefined && !faults.includes('elections')) return false
   return faults?.length === 1 || rng.fork('storm').chance(STORM_SHARE)
@@ -173,10 +177,17 @@ function isStorm(rng: Rng, options: SimulationOptions): boolean {
 const isDescribed = ({ servers, clients, chains, shape, replication }: SimulationOptions): boolean =>
   [servers, clients, chains, shape, replication].some((said) => said !== undefined)
 
-/** This share of the runs have Redis clients, except for storms and clusters that the caller describes. */
+/**
+ * Share of the runs that have Redis clients. It does not apply to election storms, or if the caller describes
+ * the cluster.
+ */
 const REDIS_SHARE = 0.4
 
-/** @throws {RangeError} Redis clients were asked for in a run in which their checks do not apply. */
+/**
+ * Decides whether this run has Redis clients.
+ *
+ * @throws {RangeError} Redis clients were asked for in a run in which their checks do not apply.
+ */
 function hasRedis(rng: Rng, options: SimulationOptions): boolean {
   const { redis, replication = 'craq', plan, faults = [] } = options
   const { leasesHold, writesStay } = promisesOf(plan ?? { kinds: faults })
@@ -191,7 +202,7 @@ function hasRedis(rng: Rng, options: SimulationOptions): boolean {
 
 /**
  * Draws a cluster for a run with Redis clients, which do most of the work. Chains are short, so that some
- * proxies are members of few chains or none.
+ * servers hold few chains or none, and must forward most Redis requests.
  */
 function drawRedisShape(rng: Rng, options: SimulationOptions): ClusterShape {
   return {
@@ -271,13 +282,17 @@ function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds
 
 type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
 
-/** Runs both phases. @returns the faults that happened. */
+/**
+ * Runs the two phases of a simulation: first the faults, and then the recovery. @returns the faults that
+ * happened.
+ */
 async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null): Promise<FaultsDone> {
   cluster.boot()
   await mustSoon(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
   const nemesis = new Nemesis(faultTargetOf(cluster), plan)
   cluster.startClients()
-  // This client needs the simulator's programs, which a Redis run replaces. Redis clients test expiry
+  // Start the client that tests key expiry, unless the run has Redis clients. That client needs
+  // `runSimProgram`, which servers with a Redis listener do not run. The Redis clients test expiry
   // themselves.
   const expiring = redis === null ? startExpiringKeys(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
@@ -290,7 +305,8 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   redis?.onHealed()
   for (const workload of cluster.workloads) workload.rest(REST_MS)
   const isWell = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
-  // Slots move one order at a time, so each order that was given gets some more time.
+  // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
+  // ordered.
   const orders = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )

@@ -1,4 +1,7 @@
-/** A replica with one rule disabled: the real core, in a wrapper that changes its events or its state. */
+/**
+ * A replica with one protocol rule disabled. It is the real replica code, in a wrapper that changes its
+ * events or its state.
+ */
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { answerClean, refuseRead } from '../../chain/read-path.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
@@ -13,7 +16,7 @@ const FOREVER = asMillis(Number.MAX_SAFE_INTEGER)
 type Step = (event: ReplicaEvent) => void
 type Read = Extract<ReplicaEvent, { type: 'read' }>
 
-/** One step of the core without the rule. */
+/** Lets the replica handle one event, with the rule that `broken` describes disabled. */
 export function stepWithout(broken: BrokenReplica, replica: Replica, event: ReplicaEvent, out: Outbox): void {
   const real: Step = (given) => step(replica, given, out)
   if (broken.ignoresLease === 'always' || (broken.ignoresLease !== undefined && isVersionQuery(event)))
@@ -25,7 +28,7 @@ export function stepWithout(broken: BrokenReplica, replica: Replica, event: Repl
 const isVersionQuery = (event: ReplicaEvent): boolean =>
   event.type === 'message' && event.message.type === 'version-query'
 
-/** The lease is valid for this one step. The real lease is put back afterwards. */
+/** Lets the replica handle one event as if its lease were valid. The real lease is put back afterwards. */
 function asIfLeased(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'lease') return step(event)
   const { leaseUntil } = replica
@@ -47,7 +50,10 @@ export function forgettingUpstream(replica: Replica, event: ReplicaEvent, step: 
   step(event)
 }
 
-/** Runs one step in which the whole log counts as durable, here and upstream. */
+/**
+ * Lets the replica handle one event as if its whole log were already on its own disk and on those of its
+ * predecessors.
+ */
 export function withAllDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'durable') return step(event)
   const { walDurable } = replica
@@ -74,8 +80,8 @@ export function servingAtOnce(replica: Replica, event: ReplicaEvent, step: Step)
 }
 
 /**
- * Runs one step in which the head accepts writes as if no slots were moving, until the entry that gives the
- * slots up has committed.
+ * Lets the head handle one event as if no slots were moving to another chain. So it wrongly accepts writes to
+ * those slots, until the log entry that gives them away has committed.
  */
 export function writingAfterGivingUp(replica: Replica, event: ReplicaEvent, step: Step): void {
   const { config, log } = replica

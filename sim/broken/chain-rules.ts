@@ -21,7 +21,7 @@ import {
 import type { BrokenRule } from './rule.ts'
 
 export const CHAIN_RULES = {
-  // Leases (ARCHITECTURE §5).
+  // Rules about leases, which allow a replica to answer reads by itself (ARCHITECTURE §5).
   'no-lease-check': {
     rule: 'a replica answers strong reads by itself only while its lease is valid',
     replica: { ignoresLease: 'always' },
@@ -68,7 +68,7 @@ export const CHAIN_RULES = {
     rule: 'a new tail commits all that the dead one can have committed before it answers',
     mutant: { change: 'remove', noticed: { seed: 7 } },
   },
-  // Links (ARCHITECTURE §4).
+  // Rules about the links between neighbouring replicas (ARCHITECTURE §4).
   'no-truncation': {
     rule: 'a successor drops what its predecessor does not hold',
     mutant: { change: () => true, noticed: { seed: 9 } },
@@ -146,7 +146,7 @@ export const CHAIN_RULES = {
     rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
     replica: { step: showingOldClean },
   },
-  // Exactly once (ARCHITECTURE §3.2).
+  // Rules that make a retried write take effect exactly once (ARCHITECTURE §3.2).
   'forget-dirty-requests': {
     rule: 'a retry of a write that is not committed yet waits for that entry',
     mutant: { change: () => null, noticed: { seed: 1 } },
@@ -171,7 +171,8 @@ export const CHAIN_RULES = {
     rule: 'only its owner can use a client session',
     mutant: { change: ownedByTheSender, noticed: { seed: 2 } },
   },
-  // Incarnations of a server (ARCHITECTURE §4).
+  // Rules that tell the incarnations of a server apart, such as its runs before and after a restart
+  // (ARCHITECTURE §4).
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
     mutant: { change: 'remove', noticed: { seed: 9 } },
@@ -209,7 +210,8 @@ function rotatingAtOnce(real: typeof moveHead, chain: ChainCase): Change | null 
 }
 
 /**
- * Returns a lazy timestamp. It reads the clock only when it is used in arithmetic, which is after the reply.
+ * Returns an object that acts as a timestamp, but reads the clock only when it is used in arithmetic. That
+ * happens after the reply has arrived, so the time is later than it should be.
  */
 function readingTheClockLate(now: () => number): object {
   return { valueOf: now }

@@ -1,4 +1,7 @@
-/** The rules of delegations (ARCHITECTURE §3.3), and how to disable each. */
+/**
+ * The rules of delegations, and how to disable each. A delegation lets a client answer reads of one key from
+ * its cache for a limited time (ARCHITECTURE §3.3).
+ */
 import type { BrokenRule } from './rule.ts'
 
 export const DELEGATION_RULES = {

@@ -66,7 +66,10 @@ function countingTheWholeLog({ log }: Raft, message: RaftMessage): RaftMessage {
   return { ...message, outcome: { type: 'matched', index: log.last } }
 }
 
-/** Treats every entry after the snapshot as new, so the log is truncated after the message's last entry. */
+/**
+ * Counts only the entries that the snapshot covers as already present. All other entries of the message look
+ * new, so the follower wrongly drops its log after the message's last entry.
+ */
 function countingOnlyTheSnapshot(_real: unknown, log: RaftLog, entries: readonly LogEntry[]): number {
   return entries.filter(({ index }) => index <= log.base.lastIndex).length
 }

@@ -7,9 +7,9 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 
 /**
- * A protocol rule that can be disabled, to show why it is needed and to test that the checks notice. The
- * exploration and the teaching page disable it in running cores, with the hooks below. A mutant removes it
- * from a build.
+ * A protocol rule that can be disabled, to show why it is needed and to test that our checks find the
+ * resulting bug. There are two ways to disable it. The exhaustive search (sim/explore) and the teaching page
+ * use the hooks below at run time. A mutant is a build of the program from which the rule was removed.
  */
 export interface BrokenRule {
   /** The rule, in words that can follow "without the rule that". */
@@ -26,7 +26,7 @@ export interface BrokenRule {
 export interface BrokenReplica {
   /** The replica assumes that its lease is valid, for every event or only for version queries. */
   readonly ignoresLease?: 'always' | 'for-version-queries'
-  /** Runs in place of a step of the core; `step` is the real one. */
+  /** Handles an event in place of the real replica code. It may call `step`, which runs the real code. */
   readonly step?: (
     replica: Replica,
     event: ReplicaEvent,
@@ -39,7 +39,10 @@ export interface BrokenReplica {
 
 /** How a member of a Raft ensemble behaves without the rule. */
 export interface BrokenRaft {
-  /** Returns the message that the core receives instead of this one. It may also change the core's state. */
+  /**
+   * Returns the message that the Raft member receives instead of `message`. It may also change the member's
+   * state.
+   */
   readonly hears?: (raft: Raft, message: RaftMessage) => RaftMessage
   /** Messages are sent before the writes that they depend on are durable. */
   readonly impatient?: true
@@ -54,7 +57,8 @@ export interface BrokenManager {
   /** Returns the configuration to write instead of the planner's proposal. */
   readonly writes?: (proposal: Proposal) => ChainConfig
   /**
-   * Returns a configuration that bypasses the planner and its assertions, or null to let the planner decide.
+   * Returns a chain configuration to write without asking the manager's planner, whose assertions are then
+   * skipped. Returns null to let the planner decide.
    */
   readonly proposes?: (config: ChainConfig, isAlive: (server: string) => boolean) => ChainConfig | null
 }
@@ -77,19 +81,23 @@ export interface Mutation {
 
 export interface BySimulation {
   /**
-   * The first seed to try, because it once exposed this mutant. Any change of the code may shift the seeds.
+   * The simulation seed to try first, because its run once exposed this mutant (a build without the rule).
+   * After any change of the code, another seed may be needed.
    */
   readonly seed: number
   /**
    * The kinds of faults to use, if finding the bug with all kinds would need many more seeds. Default: all.
    */
   readonly faults?: string
-  /** Only Redis clients can detect the mutant. */
+  /** The bug that results from removing the rule shows only in runs with Redis clients. */
   readonly redis?: true
 }
 
-/** A mutant that the exploration detects, because its rule matters only in rare orders of events. */
+/**
+ * A mutant (a build without one rule) that the exhaustive search in sim/explore detects. Its bug needs an
+ * order of events that is too rare for random runs.
+ */
 interface ByExploration {
-  /** The options of `catenary explore move`. */
+  /** The command-line options of `catenary explore move` with which the search finds the bug. */
   readonly exploring: string
 }

@@ -17,7 +17,7 @@ type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 /** Slot moves, and the faults that can disturb them. */
 const FAULTS = 'slot-moves,crash,pause,partition,link-break,client-crash'
 
-/** Scopes of `catenary explore move` in which each chain has one member. */
+/** Options of `catenary explore move` that give each of the two chains only one member. */
 const ALONE = '--members 1 --targets 1'
 const POWER_CUT = `${ALONE} --writes 0 --power-cuts 1`
 
@@ -113,7 +113,7 @@ export const SLOT_RULES = {
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
-/** Ignores the entry that gives the slots up while it is still dirty. */
+/** Ignores the log entry that gives the slots to another chain, as long as that entry is not committed. */
 function orGivingUp(isUntouched: () => boolean, { log }: Replica): boolean {
   return isUntouched() || log.isDirty(GIVEN_KEY)
 }
@@ -130,7 +130,10 @@ function asIfMoving(_real: unknown, { chain }: Replica, _from: unknown, asked: S
   return { number: asked.move, from: 'c0', to: chain }
 }
 
-/** Lets the old chain report without waiting for its disk. It is the chain whose `kept` has no version. */
+/**
+ * Lets the chain that gives the slots away report its part of the move as done before that part is on its
+ * disk. That chain is recognised by a `kept` without a version.
+ */
 function orOfTheOldChain(real: () => unknown, { slots: { kept } }: Replica): unknown {
   return kept !== null && kept.version === undefined ? { move: kept.move, epoch: kept.epoch } : real()
 }

@@ -17,7 +17,7 @@ export type RegisterInput = Parsed<typeof registerInput>
 export interface RegisterOutput {
   /** The answer to a read. */
   readonly value?: number | string | null
-  /** The answer to a cas. */
+  /** The answer to a compare-and-set: whether the register had the expected value. */
   readonly matched?: boolean
 }
 
@@ -27,11 +27,11 @@ export const REGISTER_ANSWERS: Readonly<Record<RegisterInput['f'], Schema<Regist
   cas: v.object({ matched: flag }),
 }
 
-// The key-value store.
+// Operations and answers of the key-value model.
 
 /**
- * A value with the seq of the entry that wrote it. In a history without versions, `version` is absent
- * everywhere.
+ * A value and its version (the position of its write in the chain's log). Some histories record no versions;
+ * `version` is then absent everywhere.
  */
 const versioned = v.object({ value: text, version: v.exactOptional(count) })
 export type KvVersioned = Parsed<typeof versioned>
@@ -54,7 +54,7 @@ export const kvInput = v.variant('f', [
   v.object({ f: v.literal('cas'), key: text, expect, value: text }),
   // An atomic snapshot of several keys of one chain.
   v.object({ f: v.literal('multi-get'), keys: v.array(text) }),
-  // `value: null` deletes. All reads come before the writes.
+  // A transaction. Its reads happen before its writes. A write with `value: null` deletes the key.
   v.object({
     f: v.literal('txn'),
     compares: v.array(v.object({ key: text, expect })),
@@ -94,7 +94,7 @@ export const KV_ANSWERS: Readonly<Record<KvInput['f'], Schema<KvOutput>>> = {
   txn: v.object({ applied: flag, version: v.exactOptional(count), reads: v.array(found) }),
 }
 
-// A tree of znodes. Versions are their dataVersions.
+// Operations and answers of the znode model (ZooKeeper's tree). Here a version is a znode's `dataVersion`.
 
 const path = v.message(v.pipe(text, v.startsWith('/')), 'a path: it begins with /')
 
@@ -110,7 +110,10 @@ export const znodeInput = v.variant('f', [
 export type ZnodeInput = Parsed<typeof znodeInput>
 
 export interface ZnodeOutput {
-  /** The zxid in the reply. */
+  /**
+   * The zxid (ZooKeeper's transaction id) in the reply. It tells which state of the tree the operation saw or
+   * produced.
+   */
   readonly zxid: number
   /** `NO_NODE`, `NODE_EXISTS`, `BAD_VERSION` or `NOT_EMPTY`; null where the operation succeeded. */
   readonly error: string | null

@@ -58,16 +58,25 @@ function checkParts(
   return trials.map((trial) => trial.verdict())
 }
 
-/** Searches the parts round-robin, and stops as soon as one is found not to be linearizable. */
+/**
+ * Searches the independent parts of a history in turn, a little of each. Stops as soon as one part is found
+ * not to be linearizable.
+ */
 function checkInSlices(trials: readonly Trial[]): void {
   for (let budget = FIRST_BUDGET; trials.some(({ found }) => found === null); budget *= 2)
     for (const trial of trials) if (trial.advance(budget)?.outcome === 'not-linearizable') return
 }
 
-/** Number of configurations that each part may visit in the first round. Later rounds are longer. */
+/**
+ * Number of search states (configurations) that each part of the history may visit in the first round. Later
+ * rounds are longer.
+ */
 const FIRST_BUDGET = 4096
 
-/** The search for an order of one part. It is interleaved with the searches for the others. */
+/**
+ * The search for a valid order of one independent part of the history, such as one key. It takes turns with
+ * the searches for the other parts.
+ */
 class Trial {
   readonly part: Part
   /** The result, or null while the search is unfinished. */
@@ -134,8 +143,8 @@ function explain(
     spent += found.configurations
     return found.outcome === 'not-linearizable'
   }
-  // The part may hold several independent keys, if partitioning is off. One failing key is enough to explain
-  // the failure.
+  // With `partition: false`, this part of the history may hold several independent keys. One failing key is
+  // enough to explain the failure, so find one.
   const culprit = model.partition(part.operations).find(({ operations }) => fails(operations))
   const smallest = shrink(culprit?.operations ?? part.operations, fails)
   return { reason: reasonOf(part.operations, smallest, initial), smallest }

@@ -9,9 +9,9 @@ const FILL_MAX = 0.6
  */
 export class ConfigurationCache {
   #count = 0
-  /** The hash table. Each slot holds a key's position in the arena plus one, or 0 if it is free. */
+  /** The hash table. Each slot holds the position of a key in `#arena` plus one, or 0 if the slot is free. */
   #table = new Uint32Array(TABLE_START)
-  /** The hash, the number of words, and the words of each key. */
+  /** All keys, one after the other. Each is stored as its hash, its length, and its 32-bit words. */
   #arena = new Uint32Array(ARENA_START)
   #used = 0
 

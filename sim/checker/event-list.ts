@@ -1,8 +1,9 @@
 import type { Operation } from './operations.ts'
 
 /**
- * A history in the form that the search needs. Completed operations come first, in the order of their calls,
- * then those with an unknown outcome. Calls and returns are in the order of time, numbered from 1.
+ * A history in the form that the linearizability search needs. Completed operations come first, in the order
+ * of their calls. Operations with an unknown outcome follow. Each call and each return is an event, and
+ * events are numbered from 1 in the order of time.
  */
 export interface Plan {
   readonly operations: readonly Operation[]
@@ -13,11 +14,14 @@ export interface Plan {
   /** The operation of each event. A return event is stored as `-1 - operation`. */
   readonly events: Int32Array
   /**
-   * For each operation, the operation of the same process that returned at the very moment of its call and
-   * must therefore come first, or -1.
+   * For each operation, the previous operation of the same client if that returned at the very moment of this
+   * call, or else -1. Equal times normally mean "concurrent", but these two must keep their order.
    */
   readonly predecessors: Int32Array
-  /** For each open operation, an earlier open one with the same input, which can take effect first, or -1. */
+  /**
+   * For each operation with an unknown outcome, an earlier such operation with the same input, or -1. The two
+   * are interchangeable, so the search may assume that the earlier one takes effect first.
+   */
   readonly twins: Int32Array
 }
 
@@ -71,8 +75,8 @@ function predecessorsOf(operations: readonly Operation[]): Int32Array {
 const momentOf = (operation: Operation, time: number): string => `${time} ${operation.process}`
 
 /**
- * Finds twins: open operations with the same effect. If one of two twins takes effect, we may assume that it
- * is the one that was called first.
+ * Finds twins: operations with an unknown outcome that have the same effect. If one of two twins takes
+ * effect, we may assume that it is the one that was called first.
  */
 function twinsOf(operations: readonly Operation[]): Int32Array {
   const last = new Map<string, number>()
@@ -86,8 +90,9 @@ function twinsOf(operations: readonly Operation[]): Int32Array {
 }
 
 /**
- * The events that the search has not ordered yet, in two circular linked lists. One holds the calls and
- * returns of completed operations, the other the calls of open operations.
+ * The calls and returns that the search has not ordered yet, in two circular linked lists. One list holds the
+ * calls and returns of completed operations. The other holds the calls of open operations (those with an
+ * unknown outcome).
  */
 export class EventList {
   /** Positions of the sentinel nodes of the two lists. */

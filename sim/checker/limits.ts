@@ -1,6 +1,9 @@
 /** Limits on the cost of a search. Each has a default. */
 export interface CheckLimits {
-  /** Number of configurations that are visited, over all parts of a history. Default: no bound. */
+  /**
+   * Greatest number of search states (configurations) to visit, over all parts of a history. Default: no
+   * limit.
+   */
   readonly configurationsMax?: number
   /**
    * Memory for the configurations and states that are remembered, in bytes, over all parts. Default: 1 GiB.
@@ -24,11 +27,13 @@ export interface CheckProgress {
 
 const CACHE_BYTES_MAX = 1024 ** 3
 /**
- * The time is checked only once in this many configurations, because a check costs more than a configuration.
+ * The time limit is checked only once in this many search steps, because the check costs more than a step.
  */
 const CONFIGURATIONS_PER_LOOK = 4096
 
-/** The remaining limits while the parts of a history are searched one after the other. */
+/**
+ * Tracks how much of the work and memory limits is left. The searches for all parts of a history share it.
+ */
 export class Budget {
   configurations = 0
   /** Memory that all active searches use. */
@@ -42,7 +47,8 @@ export class Budget {
   }
 
   /**
-   * Counts one more configuration. @returns a description of the limit that was reached, or null to continue.
+   * Counts one more visited search state. @returns a description of the limit that was reached, or null to
+   * continue.
    */
   spend(progress: () => CheckProgress): string | null {
     this.configurations++

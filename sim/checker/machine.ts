@@ -10,24 +10,30 @@ export interface Machine {
   /** Approximate memory of the states created so far, in bytes. */
   readonly bytes: number
   /**
-   * The state after the operation with this index, or IMPOSSIBLE where its answer does not fit. The answer of
-   * an open operation is unknown and always fits.
+   * Returns the state after the operation with this index, or `IMPOSSIBLE` if its recorded answer cannot
+   * occur in `state`. An operation without a recorded answer is always possible.
    */
   step(state: number, operation: number): number
   /** Whether the operation, with its recorded answer, changes nothing in any state. */
   isRead(operation: number): boolean
   /**
-   * Whether `next`, ordered directly after the open operation `open`, may have observed its effect. The
-   * search takes an open operation only just before one that observes it.
+   * Whether the operation `next` may observe the effect of `open`, an operation with an unknown outcome, if
+   * it runs directly after it. The search uses this to try `open` only where its effect can matter.
    */
   mayNotice(next: number, open: number): boolean
-  /** An operation that must come before this one, judging by their answers, or -1 if none is known. */
+  /**
+   * Returns an operation that must come before this one, or -1 if none is known. For example, the write of
+   * version 5 of a key comes before that of version 7.
+   */
   after(operation: number): number
   /** Describes a state. */
   describe(state: number): string
 }
 
-/** A small cache of a machine's steps. A new step evicts the one in its slot. */
+/**
+ * A small cache of the results of `Machine.step`. A new result overwrites the one that has the same position
+ * in the cache.
+ */
 export class StepCache {
   readonly #step: (state: number, operation: number) => number
   readonly #shift: number

@@ -53,8 +53,8 @@ export class Search {
   readonly #isForced: Uint8Array
   readonly #boundaries: Int32Array
   /**
-   * Where the search resumes: the next event to try, and the first return in the list (0 until it is
-   * reached).
+   * Where the search resumes. `#at` is the next event to try. `#boundary` is the first return event in the
+   * list, or 0 until the search has reached it.
    */
   #at: number
   #boundary = 0
@@ -65,8 +65,8 @@ export class Search {
   #held = 0
 
   /**
-   * The longest path so far, and the length of its common prefix with the current path. Only the rest needs
-   * copying.
+   * The longest order of operations found so far, and the length of its common prefix with the current order.
+   * When the current order gets longer than it, only the part after that prefix is copied.
    */
   readonly #best: Int32Array
   #bestDepth = 0
@@ -92,12 +92,13 @@ export class Search {
     this.#at = this.#list.after(this.#list.completed)
   }
 
-  /** Visits at most this many more configurations. Returns null if the search is not finished. */
+  /** Continues the search for at most this many search states. Returns null if the search is not finished. */
   advance(configurationsMax: number): SearchResult | null {
     const { events, completedCount } = this.#plan
     const pauseAt = this.#configurations + configurationsMax
     while (this.#completedTaken < completedCount) {
-      // Only calls before the first return may be taken. After them come the open operations.
+      // An operation may come next only if it was called before any remaining operation returned. Operations
+      // with an unknown outcome are tried last. If no candidate is left, backtrack.
       if (this.#at === this.#list.open || (this.#boundary > 0 && this.#at > this.#boundary)) {
         if (!this.#back()) return this.#result('not-linearizable', null)
         continue
@@ -133,7 +134,10 @@ export class Search {
     this.#held = bytes
   }
 
-  /** Puts an operation next in the order, unless it does not fit there or the result was visited before. */
+  /**
+   * Makes this operation the next one in the order. Returns false if its answer is impossible there, or if
+   * the resulting search state was visited before.
+   */
   #take(operation: number): boolean {
     const { predecessors, twins, completedCount } = this.#plan
     const before = predecessors[operation] ?? -1
@@ -164,7 +168,10 @@ export class Search {
     return true
   }
 
-  /** The last taken operation if it is open, or else -1. The next operation must observe it. */
+  /**
+   * The last operation in the current order if its outcome is unknown, or else -1. The next operation must be
+   * one that can observe its effect.
+   */
   get #unnoticed(): number {
     const last = this.#depth === 0 ? -1 : (this.#path[this.#depth - 1] ?? -1)
     return last >= this.#plan.completedCount ? last : -1

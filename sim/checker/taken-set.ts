@@ -1,9 +1,9 @@
 import type { Plan } from './event-list.ts'
 
 /**
- * The operations that the search has taken, as a bit set. A cache key holds only the bits that carry
- * information: from the first completed operation that is not taken to the last that is, plus the open
- * operations. So keys do not grow with the length of the history.
+ * The operations that the search has already put in order ("taken"), as a bit set. The set becomes part of a
+ * cache key. The key leaves out the leading completed operations, which are all taken, and the trailing ones,
+ * of which none is taken. So keys do not grow with the length of the history.
  */
 export class TakenSet {
   /** The key that `writeKey` wrote last. */
@@ -12,7 +12,7 @@ export class TakenSet {
   readonly #open: Uint32Array
   readonly #completedCount: number
   readonly #salts: Int32Array
-  /** No word of completed operations above this one has a bit set. */
+  /** Index of the highest 32-bit word that may have the bit of a completed operation set. */
   #top = 0
   #hash = 0
 
@@ -41,8 +41,8 @@ export class TakenSet {
   }
 
   /**
-   * Writes a key for this set and a state. `low` is the first completed operation that is not taken. @returns
-   * the number of words.
+   * Writes the cache key for this set and a model state into `key`. `low` is the first completed operation
+   * that is not in the set. @returns the key's length in 32-bit words.
    */
   writeKey({ low, state, unnoticed }: { low: number; state: number; unnoticed: number }): number {
     const key = this.key

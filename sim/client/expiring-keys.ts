@@ -17,7 +17,10 @@ interface ExpiringKeysOptions {
   readonly rng: Rng
   /** Returns the processes of all data servers. */
   readonly servers: () => readonly SimProcess[]
-  /** Whether replicas ask the head if a key has expired. Replicas of the quorum protocol do not. */
+  /**
+   * Whether a replica asks the head of its chain to decide if a key has expired. False for the quorum
+   * protocol.
+   */
   readonly asksHead: boolean
 }
 
@@ -109,7 +112,8 @@ export class ExpiringKeys {
     const done = (result: OperationResult) => {
       const answer = answerOf(drawn, result)
       const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
-      // The chain that a scan was sent to may no longer have the key's slot.
+      // A scan that misses the key proves nothing: the key may have moved to another chain than the one that
+      // was scanned.
       if (found === null && way === 'scan') return this.#goOn(next)
       this.#check(followed, found, began())
       this.#goOn({ ...next, expiresAtWallMs: found?.expiresAtWallMs ?? null, wasAbsent: found === null })
@@ -121,8 +125,8 @@ export class ExpiringKeys {
   }
 
   /**
-   * Returns a function that gives a lower bound on all servers' wall clocks, valid from this call until the
-   * function is called.
+   * Returns a function that computes a lower bound: since the call of this method, no server's wall clock has
+   * shown an earlier time. It accounts for clock skew that is injected in between.
    */
   #slowestClock(): () => number {
     const clocks = this.#options.servers().map((process) => ({ process, ms: process.unskewedWallMs() }))
@@ -135,7 +139,8 @@ export class ExpiringKeys {
     must('ExpiryByHead', !wasAbsent, name, () => `"${key}" was absent, and is shown again`)
     must(
       'ExpiryByHead',
-      // A delegation's time is rounded to whole milliseconds, and so are the clocks.
+      // Allow 1 ms of error, because clocks and the time limits of client caches are rounded to whole
+      // milliseconds.
       !this.#options.asksHead || found.expiresAtWallMs >= beganWallMs - 1,
       name,
       () => `"${key}" is shown ${beganWallMs - found.expiresAtWallMs} ms after its end, by the slowest clock`,

@@ -2,7 +2,7 @@
 export interface FurtherClient {
   /** The name of its process. */
   readonly name: string
-  /** Starts the client's next incarnation. */
+  /** Starts the client's process, or restarts it after a crash. */
   start(): void
   /** Sends about this many requests at once, if it has any to send. */
   burst(requests: number): void

@@ -2,13 +2,19 @@ import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
 import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
 import { EDGES } from '../edges.ts'
 
-/** Keys of one chain that operations may use together: the checker examines them as one part. */
+/**
+ * A few keys of one chain that an operation may use together. The linearizability checker examines their
+ * operations as one history.
+ */
 export interface KeyGroup {
   readonly chain: ChainId
   readonly registers: readonly Key[]
   /** A key that is only incremented and read. */
   readonly counter: Key
-  /** Whether each key of the group holds a hash, and its value is the only field. */
+  /**
+   * Whether each key of the group stores its value as the only field of a hash (Redis's map type), instead of
+   * as a plain value.
+   */
   readonly inHashes: boolean
   /** The last version of each key that a client has seen. Conditional writes use it as their condition. */
   readonly shown: Map<string, { readonly version: number; readonly value: string }>
@@ -20,13 +26,16 @@ export interface KeyGroup {
 }
 
 /**
- * A group is replaced by a new one after this many operations, because the checker's work grows faster than
- * the history.
+ * A group of keys is replaced by a new one after this many operations, because the cost of the
+ * linearizability check grows faster than the length of the history.
  */
 const OPERATIONS_MAX = 120
-/** A group is also replaced when this many operations are pending, because they allow too many orders. */
+/**
+ * A group of keys is also replaced when this many of its operations are pending, because the checker would
+ * have to try too many orders of them.
+ */
 const OPEN_MAX = 10
-/** A group is also replaced after this many operations with an unknown outcome. */
+/** A group of keys is also replaced after this many operations with an unknown outcome. */
 const UNKNOWN_MAX = 6
 const REGISTERS = 3
 /** One group in this many has a key of the maximum length, and another stores its values in hashes. */
@@ -73,8 +82,8 @@ export class KeyGroups {
 
   #make(chain: ChainId): KeyGroup {
     let tag = ''
-    // About as many tries as there are chains are enough. The bound ends the search for a chain that has no
-    // slots.
+    // Try hash tags until one maps to this chain, which takes about as many tries as there are chains. The
+    // limit ends the loop if the chain owns no slots, so that no tag maps to it.
     for (let tries = 0; tries < 100_000; tries++) {
       tag = `{${this.#tags++}}`
       if (chainOf(this.chains, asKey(`${tag}a`)) === chain) break

@@ -50,7 +50,11 @@ const decoder = new TextDecoder()
 const KEEP: Expiry = { type: 'keep' }
 const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
 
-/** @param value - a unique value, which no earlier write has used. */
+/**
+ * Draws a random operation on the keys of `group`.
+ *
+ * @param value - a unique value, which no earlier write has used.
+ */
 export function draw(rng: Rng, group: KeyGroup, value: string): Drawn {
   const key = rng.pick(group.registers)
   switch (rng.pick(KINDS)) {
@@ -94,7 +98,7 @@ export function draw(rng: Rng, group: KeyGroup, value: string): Drawn {
   }
 }
 
-/** A read of one key, counters included. */
+/** Draws a read of one key of the group, which may be its counter key. */
 export const drawGet = (rng: Rng, group: KeyGroup): DrawnRead =>
   getOf([rng.chance(0.2) ? group.counter : rng.pick(group.registers)])
 
@@ -152,7 +156,8 @@ export function outputOf(input: KvInput, result: OperationResult): KvOutput | nu
     }
     case 'written':
       if (input.f === 'cas') return { matched: true, version: result.version }
-      // An append returns the length, which the model does not know.
+      // An append also returns a number, the new length. The checker does not model that, so keep only an
+      // increment's number.
       return input.f === 'increment' && result.number !== null
         ? { version: result.version, number: result.number }
         : { version: result.version }

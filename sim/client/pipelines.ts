@@ -8,7 +8,10 @@ import { slotOf } from '../../protocol/slots.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SimClient } from './sim-client.ts'
 
-/** Number of keys per client. Each is in a different slot, so most slot moves affect some of them. */
+/**
+ * Number of keys per client. Each is in a different hash slot, so that most moves of slots between chains
+ * affect some of the keys.
+ */
 const KEY_COUNT = 6
 const OPEN_MAX = 60
 /** Ranges for the number of writes in a burst, and for the pause after it in ms. */
@@ -66,7 +69,8 @@ export class Pipelines {
 
   #draw(key: Key): WriteCommand {
     const rng = this.#rng
-    // The head rejects this write permanently, so the next write must follow the previous one directly.
+    // Sometimes draw an invalid write (it reads an empty key), which the head rejects. The next write must
+    // then not wait for it.
     if (rng.chance(0.05))
       return { type: 'transaction', compares: [], reads: [asKey('')], writes: [putOf(key)] }
     if (rng.chance(0.8)) return { condition: null, ...putOf(key) }
@@ -96,7 +100,8 @@ export class Pipelines {
   }
 
   /**
-   * The versions of a key only grow, also across a move, so they show the order in which writes took effect.
+   * Checks that the writes of a key took effect in the order of their calls. Their versions show that order,
+   * because a key's versions only grow, even when it moves to another chain.
    */
   #check(call: number, command: WriteCommand, result: OperationResult): void {
     if (result.type !== 'written' && result.type !== 'read-back') return

@@ -1,5 +1,6 @@
 /**
- * Programs for the simulated servers. Each wraps an ordinary chain command, so the checker knows its effect.
+ * Programs (batches of commands that a replica runs atomically) for the simulated servers. Each only wraps an
+ * ordinary read or write, so the checker knows its effect.
  */
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
@@ -21,7 +22,8 @@ import { asKey, asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import type { Drawn } from './kv-operations.ts'
 
 /**
- * Converts a drawn operation into a program with the same effect and answer, on plain values or on hashes.
+ * Converts a random operation into a program (a batch that a replica runs atomically) with the same effect
+ * and answer. With `inHashes`, the program stores each value inside a hash.
  */
 export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
@@ -30,7 +32,7 @@ export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
   const to = beginPayload()
   to.flag(inHashes)
   writeWriteCommand(to, command as WriteCommand)
-  // Like a script, a read declares only its first key.
+  // A read declares only its first key, to imitate a Redis script that uses undeclared keys.
   const declared = drawn.type === 'write' ? keys : keys.slice(0, 1)
   return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies Call }
 }
@@ -56,7 +58,7 @@ const mutationOf = ({ key, value, expiresAtWallMs }: Write): Mutation =>
     ? { type: 'delete', key }
     : { type: 'put', key, value, expiry: { type: 'set', atWallMs: expiresAtWallMs } }
 
-/** Stores each register as a hash, with the register's value as the only field. */
+/** Stores the value of each key as the only field of a hash (Redis's map type). */
 class RegistersInHashes {
   readonly #state: ProgramState
 
@@ -71,7 +73,10 @@ class RegistersInHashes {
     return root === null || field === null ? null : { ...root, value: field.value }
   }
 
-  /** Some writes update the existing hash and others replace it, so that many hashes are discarded. */
+  /**
+   * Converts a write into changes of the key's hash. Half of the writes replace the hash instead of updating
+   * it, so that the servers must clean up many old hashes.
+   */
   changesOf({ key, value, expiresAtWallMs }: Write): readonly Mutation[] {
     if (value === null) return [{ type: 'delete', key }]
     const { seq } = this.#state

@@ -20,7 +20,10 @@ interface SimClientOptions {
   readonly process: SimProcess
   /** Names of data servers' processes that the client asks first. */
   readonly servers: readonly string[]
-  /** If false, writes carry no identity, so an unanswered write ends with an unknown outcome. */
+  /**
+   * If false, writes carry no session id and request number. They cannot be retried safely, so an unanswered
+   * write ends with an unknown outcome.
+   */
   readonly exactlyOnce: boolean
   /** Default: that of `CLIENT_LIMITS`. */
   readonly sessionWindowMax?: number
@@ -28,13 +31,19 @@ interface SimClientOptions {
   readonly tickMs: number
   /** Whether messages are encoded to bytes and decoded again. */
   readonly codec: boolean
-  /** Whether the client serves reads from its cache while it holds a delegation for the key. */
+  /**
+   * Whether the client answers reads from its cache while it holds a delegation (a replica's time-limited
+   * permission to cache the key).
+   */
   readonly caches: boolean
-  /** Share of the delegation recalls that the client drops, as if the network had lost them. */
+  /**
+   * Share of the recalls that the client drops, as if the network had lost them. A recall tells the client to
+   * stop caching a key.
+   */
   readonly lostRecalls: number
 }
 
-/** A cache so small that keys are evicted while they are still delegated. */
+/** A cache so small that keys are evicted while the client is still allowed to cache them. */
 const SMALL_CACHE = { keysMax: 4, bytesMax: 1024 * 1024 }
 
 /** Receives the result of an operation. It is called once, unless the process crashes first. */
@@ -43,7 +52,10 @@ export interface Waiter {
   failed(error: StoreError): void
 }
 
-/** The real core of the native client in a simulated process. It does what `Engine` does in a real one. */
+/**
+ * Runs the real state machine of our own (non-Redis) client in a simulated process. In a real process, the
+ * class `Engine` does this job.
+ */
 export class SimClient implements ClientOutbox {
   readonly process: SimProcess
   readonly #options: SimClientOptions
@@ -53,8 +65,9 @@ export class SimClient implements ClientOutbox {
   #waiters = new Map<RequestId, Waiter>()
   #batches = new Map<string, ClientMessage[]>()
   /**
-   * Answers of this step of the core. They are delivered after the step, because the receiver may begin
-   * another operation at once and the core must not be entered twice.
+   * Answers that the client's state machine has produced while handling the current event. They are delivered
+   * afterwards, because the receiver may begin another operation at once, and the state machine is not
+   * reentrant.
    */
   #answers: (() => void)[] = []
   #nextId = 1
@@ -104,7 +117,10 @@ export class SimClient implements ClientOutbox {
     this.#ticker = null
   }
 
-  /** The chain that owns a key according to the client's newest map, or null if the client knows none. */
+  /**
+   * The chain that owns a key according to the client's newest cluster map, or null if the client knows no
+   * such chain.
+   */
   chainOf(key: Key): ChainId | null {
     return this.#state?.routing.chainOfSlot(slotOf(key)) ?? null
   }

@@ -10,9 +10,9 @@ export class WeakReadViolation extends Error {}
 type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 
 /**
- * Checks the weak reads of one client incarnation (CRAQ §2.4, ARCHITECTURE §3.3). Within each chain, reads
- * must be monotonic, and a value that a reply marks as committed must be committed. Uncommitted values may
- * vanish (trap 19), so no check relies on them.
+ * Checks the weak (not linearizable) reads of one client between two restarts (CRAQ §2.4, ARCHITECTURE §3.3).
+ * Within each chain, reads must be monotonic. A value that a reply marks as committed must really be
+ * committed. An uncommitted value may later vanish (trap 19 in PROTOCOL.md), so no check relies on one.
  */
 export class WeakReadChecker {
   readonly #client: string
@@ -54,14 +54,17 @@ export class WeakReadChecker {
       const value = result.values[i] ?? null
       if (value !== null && value.version > result.at)
         throw this.#violation(chain, `version ${value.version} of ${key} in the state at ${result.at}`)
-      // The client may have seen entries of other keys that are still dirty at this replica. Then the commit
-      // point `at` is below the floor, and the values are those at the floor.
+      // `floor` is the highest committed seq that the client has seen. This replica's commit point `at` may
+      // be lower, if the entries in between write only other keys. The values must then be those at `floor`.
       if (result.committed) this.#checkCommitted(chain, key, value, Math.max(result.at, floor))
       else this.#checkNotOlder(chain, key, value, floor)
     }
   }
 
-  /** An absent key has no version to compare: its deletion may be uncommitted. */
+  /**
+   * Checks that a value is not older than the key's newest write up to the seq `floor`. An absent key passes:
+   * it has no version to compare, and its deletion may be uncommitted.
+   */
   #checkNotOlder(chain: ChainId, key: Key, value: Versioned | null, floor: number): void {
     const seen = this.#committed.newest(chain, key, floor)
     if (value === null || seen === null || value.version >= seen.seq) return
@@ -117,8 +120,8 @@ interface CommittedWrite {
 }
 
 /**
- * The committed writes of one chain, indexed by key. The index grows with the history. It is rebuilt if the
- * end of the history was replaced, as after a power cut without `sync`.
+ * The committed writes of one chain, indexed by key. The index is extended as entries commit. It is rebuilt
+ * if committed entries were lost and replaced, which a power cut can cause when the durability is not `sync`.
  */
 class CommittedWrites {
   readonly #entryAt: (seq: number) => Entry | null

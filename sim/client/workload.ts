@@ -21,7 +21,7 @@ export interface WorkloadClient extends Pick<SimClient, 'boot' | 'submit'> {
 interface WorkloadOptions {
   readonly client: WorkloadClient
   readonly rng: Rng
-  /** All workloads of a run share the history and the groups. */
+  /** The history and the groups of keys are shared by all clients of a run. */
   readonly history: HistoryRecorder
   readonly groups: KeyGroups
   /** Range of the pause between an answer and the next operation. */
@@ -35,7 +35,10 @@ interface WorkloadOptions {
   readonly edgeShare: number
   /** The committed history that weak reads are checked against, or null if it is not available. */
   readonly committed: CommittedHistory | null
-  /** True: the servers run `runSimProgram`. */
+  /**
+   * Whether the servers can run the simulator's programs (`runSimProgram`), so that operations may be sent as
+   * programs.
+   */
   readonly programs: boolean
   /** Whether the client has a cache. If so, the workload reads some keys repeatedly. */
   readonly caches: boolean
@@ -44,9 +47,15 @@ interface WorkloadOptions {
 const STRONG: Consistency = { type: 'strong' }
 /** Share of the operations that are weak reads. */
 const WEAK_SHARE = 0.1
-/** Share of the other operations that are sent as a program. */
+/**
+ * Among the operations that are not weak reads, the share that is wrapped in a program (a batch that a
+ * replica runs atomically).
+ */
 const PROGRAM_SHARE = 0.1
-/** Repeated reads of a caching client: after which share of the operations, how many, and how far apart. */
+/**
+ * A client with a cache reads some keys repeatedly, to hit the cache. `share`: the share of operations after
+ * which it does so. `times`: the number of reads. `withinMs`: the longest pause between them.
+ */
 const AGAIN = { share: 0.4, times: 8, withinMs: 300 } as const
 /** Range of an operation's timeout, which is drawn on a logarithmic scale. */
 const TIMEOUT_MS = [2_000, 8_000] as const
@@ -60,7 +69,10 @@ interface LogicalProcess {
   name: string
   names: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: KeyGroup } | null
-  /** The client incarnation in which the operation began. Results and timers of earlier ones are ignored. */
+  /**
+   * The client's incarnation (number of its run) when the operation began. Results and timers from before a
+   * restart are ignored.
+   */
   incarnation: number
 }
 
@@ -74,7 +86,7 @@ export class Workload {
   readonly #rng: Rng
   readonly #history: HistoryRecorder
   readonly #processes: LogicalProcess[]
-  /** Processes that only read what another process writes. */
+  /** Logical clients that only read keys which another one is just writing. */
   readonly #echoes: LogicalProcess[] = []
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
@@ -92,7 +104,7 @@ export class Workload {
     this.#rng = options.rng
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
-    this.#programRng = options.rng.fork('procedures') // renaming the label would change every seed's run
+    this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
     this.#againRng = options.rng.fork('again')
     this.#history = options.history
     this.#thinkMs = options.thinkMs
@@ -209,7 +221,10 @@ export class Workload {
     })
   }
 
-  /** Reads a key repeatedly, for longer than a delegation lasts. */
+  /**
+   * Reads a key repeatedly, for longer than the client may cache it, so that the reads also test the cache's
+   * expiry.
+   */
   #readAgain(group: KeyGroup, key: Key, times: number): void {
     this.#client.process.timers.after(this.#againRng.fraction() * AGAIN.withinMs, () => {
       if (this.#finishing || times === 0) return

@@ -4,7 +4,10 @@ import type { Logger } from '../../runtime/logger.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import { SimIncarnation, type SimSite, sessionPlatform } from './session-platform.ts'
 
-/** The control plane's ports in the present incarnation of a simulated process. */
+/**
+ * Creates the simulated interfaces to the outside ("ports") that the chain manager and a server's membership
+ * code use. They work until the process crashes.
+ */
 export function simControlPorts(site: SimSite, incarnation = new SimIncarnation(site)): ControlPorts {
   const platform = sessionPlatform(site, incarnation)
   return {

@@ -26,8 +26,9 @@ export async function recoverTree(
   const options = withKnownChains(newest, reports)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
   const found = recoverChains(chainIds(options.chainCount), reports, kept)
-  // A member of a new chain may not know about that chain yet, which looks like a lost disk. Waiting cannot
-  // resolve this, so the operator uses `--force` once all servers have answered.
+  // A member of a new chain may not know about that chain yet. Recovery then suspects that the member has
+  // lost its disk, and waiting cannot resolve this. So once all servers have answered, ignore doubts about
+  // chains without slots, as an operator would with `--force`.
   const used = found.configurations.filter(({ slots }) => slots.length > 0).map(({ chain }) => chain)
   const { doubts } = heard.length < servers.length ? found : recoverChains(used, reports, kept)
   if (doubts.length > 0) return false

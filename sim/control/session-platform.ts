@@ -10,7 +10,7 @@ import type { SimProcess } from '../kernel/process.ts'
  */
 export const CLIENT_LISTENER = 'client'
 
-/** What simulated code runs on: the present incarnation of a process, on a network. */
+/** The environment of simulated code: its process and the network. */
 export interface SimSite {
   readonly process: SimProcess
   readonly network: Network
@@ -48,7 +48,10 @@ export class SimIncarnation {
     if (!this.isOver) this.#site.process.bug(error)
   }
 
-  /** Call this before code that settles promises from outside the timers and links of this class. */
+  /**
+   * Tells the scheduler to run promise callbacks before the next event. The timers and links of this class do
+   * so themselves. Call it before any other code that resolves or rejects promises.
+   */
   promised(): void {
     this.#site.process.kernel.scheduler.promised()
   }
@@ -70,7 +73,8 @@ export class SimIncarnation {
     return {
       write: (bytes) => link.send(bytes),
       destroy: () => {
-        // Requests that wait for a reply over this link fail now, which settles promises.
+        // Closing the link rejects the promises of requests that wait for a reply. Tell the scheduler to run
+        // their callbacks.
         this.promised()
         link.close()
       },
@@ -78,13 +82,17 @@ export class SimIncarnation {
   }
 }
 
-/** Everything that a coordinator session needs of a simulated process. */
+/**
+ * Builds the simulated timers, random numbers and links that the coordinators' client library needs for a
+ * session.
+ */
 export function sessionPlatform(site: SimSite, incarnation = new SimIncarnation(site)): SessionPlatform {
   return {
     timers: {
       ...incarnation.timers,
-      // A heartbeat settles no promise, except by closing the link. It is the most frequent event of a quiet
-      // cluster, so it must be cheap.
+      // The repeating timer sends heartbeats, the most frequent event of a quiet cluster. So it skips the
+      // costly wait for promise callbacks. That is safe: a heartbeat settles promises only by closing the
+      // link, which requests that wait itself.
       every: (ms, run) => (incarnation.isOver ? NO_TIMER : site.process.timers.every(ms, run)),
     },
     random: () => site.process.rng.fraction(),

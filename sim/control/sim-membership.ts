@@ -5,7 +5,10 @@ import type { MembershipOptions } from '../../server/membership/membership-ports
 import { simControlPorts } from './control-ports.ts'
 import { SimIncarnation, type SimSite } from './session-platform.ts'
 
-/** The real membership of a simulated data server, in the present incarnation of its process. */
+/**
+ * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a
+ * simulated process, until that process ends.
+ */
 export class SimMembership {
   readonly #incarnation: SimIncarnation
   readonly #membership: Membership
@@ -39,7 +42,7 @@ export class SimMembership {
     this.#membership.stop().catch(this.#incarnation.onBug)
   }
 
-  /** The disk has failed, and the server has left every chain. */
+  /** Called after the server's disk has failed and the server has left every chain. */
   abandon(): void {
     this.#incarnation.promised()
     this.#membership.abandon().catch(this.#incarnation.onBug)

@@ -1,5 +1,5 @@
 /**
- * Batches the messages of one iteration into one payload for each other coordinator, as
+ * Batches the messages of one event-loop iteration into one payload for each other coordinator, as
  * coordinator/process/peer-links.ts does.
  */
 
@@ -49,8 +49,8 @@ export class SimPeers implements PeerPort {
 const NOBODY: readonly MemberId[] = []
 
 /**
- * Returns what arrived. Each receiver gets a copy of the commands, because a leader writes its time into
- * them.
+ * Returns the messages in a received payload. The receiver gets its own copy of the commands, because a Raft
+ * leader writes a timestamp into them, which must not change the sender's objects.
  */
 export function receivedPayload(payload: unknown, codec: PeerCodec | null): PeerPayload {
   if (codec !== null) return codec.decode(payload as Uint8Array)

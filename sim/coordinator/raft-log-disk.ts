@@ -1,4 +1,4 @@
-/** A member's write-ahead log on a simulated disk, under the real `RaftStorage`. */
+/** A coordinator's write-ahead log on a simulated disk. The real `RaftStorage` runs on top of it. */
 
 import { RaftStorage, type RecordLog, type StoredRaft } from '../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
@@ -76,7 +76,8 @@ export class RaftLogDisk {
         process.atIterationEnd(sync)
         return log.append({ type, payload })
       },
-      // Production drops only whole segments, so a request to truncate often drops nothing.
+      // The real log can delete only whole segment files, so a request to drop old records often does
+      // nothing. Imitate that by ignoring half of the requests.
       dropBefore: (position) => {
         if (process.rng.chance(0.5)) log.dropBefore(position)
       },

@@ -23,7 +23,10 @@ export const PEER_LISTENER = 'peer'
 const STOP_LOOK_MS = 1
 
 export interface SimCoordinatorOptions extends SimSite {
-  /** Names of all members' processes, this one's included; each ends in its number: `coordinator-1`. */
+  /**
+   * The process names of all coordinators, including this one. Each name ends in a number, as in
+   * `coordinator-1`.
+   */
   readonly members: readonly string[]
   readonly settings?: Omit<Partial<MemberSettings>, 'id' | 'members'>
   readonly diskModel?: DiskModel
@@ -32,7 +35,8 @@ export interface SimCoordinatorOptions extends SimSite {
   /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
   readonly codec?: PeerCodec | null
   /**
-   * Called when this member has failed and left the protocol. Its process keeps running, as in production.
+   * Called when this coordinator has failed and no longer takes part in Raft. Its process keeps running, as
+   * in production.
    */
   readonly onFailure?: (error: Error) => void
 }
@@ -90,7 +94,10 @@ export class SimCoordinator implements CoordinatorView {
     return this.#member?.tree ?? null
   }
 
-  /** Why the member of this incarnation has stopped taking part. */
+  /**
+   * The error that made this coordinator stop taking part in Raft, or null if there was none since its last
+   * start.
+   */
   get failure(): Error | null {
     return this.#failure
   }
@@ -100,7 +107,10 @@ export class SimCoordinator implements CoordinatorView {
     return this.#refusal
   }
 
-  /** Begins an incarnation of the process, with only the member in it. @returns the same as `boot`. */
+  /**
+   * Starts the process with only the coordinator in it, and no chain manager. @returns false if the disk is
+   * corrupt.
+   */
   start(): boolean {
     this.#options.process.start(() => this.boot())
     return this.#options.process.alive
@@ -249,7 +259,10 @@ export class SimCoordinator implements CoordinatorView {
   }
 }
 
-/** Describes a payload in a trace: the kinds of its messages, those of Raft with their terms. */
+/**
+ * Describes a batch of messages for the trace: the type of each message, and its term if it is a Raft
+ * message.
+ */
 const wordsOf = (payload: unknown): string =>
   payload instanceof Uint8Array
     ? `${payload.length} bytes`

@@ -1,5 +1,6 @@
 /**
- * A member's snapshots on a simulated disk: like coordinator/process/snapshot-files.ts, but without files.
+ * A coordinator's Raft snapshots on a simulated disk: like coordinator/process/snapshot-files.ts, but without
+ * files.
  */
 
 import type { Recovered } from '../../coordinator/process/member-ports.ts'

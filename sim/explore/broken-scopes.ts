@@ -1,6 +1,6 @@
 /**
- * The protocol rules that the exploration can disable, each with the smallest scope that shows the resulting
- * bug.
+ * The protocol rules that the exhaustive search can disable. Each has the smallest search bounds (members,
+ * writes, crashes and so on) with which the resulting bug appears.
  */
 import type { RuleName } from '../broken/rules.ts'
 import type { ChainScope } from './chain/scope.ts'

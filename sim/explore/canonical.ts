@@ -10,8 +10,8 @@ export interface CanonicalRules {
 
 /**
  * Serializes a state, so that two states with the same text always behave the same. Every property is
- * included unless a rule says otherwise, so a new field of a core is never overlooked. For the same reason,
- * an instance of a class that `open` does not handle is an error.
+ * included unless a rule says otherwise, so that a newly added field is never overlooked. For the same
+ * reason, an instance of a class with private state is an error, unless `rules.open` returns its content.
  *
  * @throws {TypeError} an object's content is not accessible.
  */
@@ -23,7 +23,8 @@ export function canonicalText(value: unknown, rules: CanonicalRules): string {
   if (Array.isArray(value)) return `[${value.map((part) => canonicalText(part, rules)).join()}]`
   if (value instanceof Uint8Array) return `<${value.join(' ')}>`
   if (value instanceof Map) {
-    // Map entries keep their insertion order, because cores iterate in that order.
+    // Do not sort the entries of a Map. The protocol code iterates in insertion order, so that order is part
+    // of the state.
     const pairs = [...value].map(
       ([key, part]) => `${canonicalText(key, rules)}>${canonicalText(part, rules)}`,
     )

@@ -1,18 +1,23 @@
 import { Interner } from '../interner.ts'
 
-/** One process of a model, made of a real core: its state, and the effects of events. */
+/**
+ * One process in the exhaustive search, such as a replica or a Raft member: how to create it, apply an event
+ * to it, and compare its states. It runs the real protocol code.
+ */
 export interface LocalMachine<Node, Event, Effects, Summary> {
   /** Creates a process in its initial state, which is the same on every call. */
   create(root: number): Node
   /** Applies an event to the node, deterministically. Any exception counts as a violation. */
   apply(node: Node, event: Event): Effects
-  /** See `canonicalText`. */
+  /**
+   * Serializes the node, so that two nodes with the same text always behave the same (see `canonicalText`).
+   */
   canonical(node: Node): string
   /** Everything that the model must know of the node, as data. */
   summarize(node: Node): Summary
 }
 
-/** Wraps the machine of a model, for tests. */
+/** A function with which a test wraps the `LocalMachine` of a model, to observe or change it. */
 export type Wrap = <Node extends object, Event, Effects, Summary>(
   machine: LocalMachine<Node, Event, Effects, Summary>,
 ) => LocalMachine<Node, Event, Effects, Summary>
@@ -23,7 +28,7 @@ export interface Outcome<Effects> {
   readonly effects: Effects
 }
 
-/** The number of local states, and of distinct steps between them. */
+/** The number of distinct states of single processes, and of distinct transitions between them. */
 export interface Sizes {
   readonly locals: number
   readonly pairs: number
@@ -54,7 +59,10 @@ export class LocalStates<Node, Event, Effects, Summary> {
   readonly #events = new Interner<Event>()
   readonly #arrivals = new Map<number, number>()
   readonly #outcomes = new Map<number, Outcome<Effects> | string>()
-  /** Live process objects, by their current state. Each can be used once, because a step mutates it. */
+  /**
+   * Process objects that are in a known state, by the number of that state. They save a replay of events.
+   * Each can be used only once, because handling an event changes it.
+   */
   readonly #live = new Map<number, Node>()
 
   constructor(machine: LocalMachine<Node, Event, Effects, Summary>) {
@@ -75,7 +83,10 @@ export class LocalStates<Node, Event, Effects, Summary> {
     return this.#events.find(text) ?? this.#events.id(text, make())
   }
 
-  /** Returns the number of the event in which a message arrives. */
+  /**
+   * Returns the number of the event "message `packet` arrives from process `from`". `make` creates the event
+   * if it is new.
+   */
   arrival(from: number, packet: number, make: () => Event): number {
     const key = packet * 256 + from
     const known = this.#arrivals.get(key)
@@ -93,7 +104,10 @@ export class LocalStates<Node, Event, Effects, Summary> {
     return this.#states.value(local).summary
   }
 
-  /** Applies an event to a local state. @returns the new state with its effects, or the violation. */
+  /**
+   * Applies an event to the state of one process. Both are given by their numbers. @returns the new state
+   * with its effects, or the text of a violation.
+   */
   move(local: number, event: number): Outcome<Effects> | string {
     const key = local * 2 ** 24 + event
     const known = this.#outcomes.get(key)

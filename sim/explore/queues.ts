@@ -1,11 +1,17 @@
 interface Queue {
   readonly first: number
   readonly rest: number
-  /** Position of message 0 after the first position, or -1 if it does not occur there. */
+  /**
+   * Index of the first message with the number 0, not counting the front of the queue, or -1 if there is
+   * none. The chain model uses that number for "the link is down".
+   */
   readonly zeroAt: number
 }
 
-/** Interns the contents of FIFO links, which are lists of message numbers. 0 is the empty queue. */
+/**
+ * Gives a number to each distinct content of a FIFO link, so that a state can store the link as one number. A
+ * content is a list of message numbers. The empty queue has the number 0.
+ */
 export class Queues {
   readonly #ids = new Map<string, number>([['', 0]])
   readonly #lists: (readonly number[])[] = [[]]
@@ -47,7 +53,10 @@ export class Queues {
     return this.#at(queue).rest
   }
 
-  /** Position of message 0 after the first position, or -1 if it does not occur there. */
+  /**
+   * Index of the first message with the number 0, not counting the front of the queue, or -1 if there is
+   * none. The chain model uses that number for "the link is down".
+   */
   zeroAt(queue: number): number {
     return this.#at(queue).zeroAt
   }

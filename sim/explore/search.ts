@@ -6,7 +6,7 @@ export class Broken extends Error {}
 
 export interface Wrong {
   readonly message: string
-  /** The actions from this state on that expose the violation. */
+  /** The further actions that lead from the checked state to the violation. */
   readonly after: readonly number[]
 }
 
@@ -136,7 +136,10 @@ export class Search {
   #at = 0
   #levelStart = 0
   transitions = 0
-  /** Number of steps to states that were not visited because a visited one covers them. */
+  /**
+   * Number of states that were skipped because a visited state allows all the same runs (see
+   * `Model.isCovered`).
+   */
   covered = 0
   /** Every state that can be reached in this many steps has been visited. */
   completeDepth = 0

@@ -11,7 +11,7 @@ export interface DrawOptions {
   readonly servers: readonly string[]
   readonly clients: number
   readonly chains: readonly string[]
-  /** Session timeout of the data servers. A `long-pause` is longer. */
+  /** Session timeout of the data servers. A fault of the kind `long-pause` lasts longer than this. */
   readonly sessionTimeoutMs: number
   /**
    * Kinds of faults that may be drawn; all others are off in every run. Default: all that the store promises
@@ -51,7 +51,8 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
   const allowed = (options.kinds ?? DEFAULT_KINDS).filter(
     (kind) => options.clientsCache === true || !FAULTS_OF_CACHES.includes(kind),
   )
-  // Each kind has its own rng, so that leaving one kind out does not change the others.
+  // A few runs are calm: they have no faults. In the others, each kind of fault is switched on by its own
+  // rng, so that leaving one kind out does not change the others.
   const calm = rng.chance(0.04) && options.everyKind !== true
   const drawn = allowed.filter((kind) => !calm && rng.fork(`on ${kind}`).chance(0.5))
   const kinds =
@@ -69,15 +70,16 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
 }
 
 /**
- * Share of the runs that may lose the coordinators' tree, unless the kinds were named explicitly. It is
- * small, because such a run can check nothing else about the tree.
+ * Probability of keeping a drawn fault that destroys the coordinators' data. It is small, because the
+ * coordinators' own guarantees cannot be checked in such a run. It does not apply if the caller has named the
+ * kinds of faults.
  */
 const LOSS_SHARE = 1 / 6
 
 /**
- * Keeps at most one kind that loses the tree. With such a kind, the session timeout must not change, because
- * the simulated operator does not wait for leases that are longer than the restored tree's timeout
- * (OPERATIONS, Settings).
+ * Removes kinds of faults that must not occur in the same run. At most one kind may destroy the coordinators'
+ * data. Such a kind also excludes changes of the session timeout: a lease could then outlast the timeout in
+ * the restored data, and the simulated operator does not wait for that (OPERATIONS, Settings).
  */
 function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
   const losses = drawn.filter((kind) => LOSSES_OF_THE_TREE.includes(kind))
@@ -138,7 +140,10 @@ function drawKind(context: DrawContext, kind: FaultKind): FaultAction[] {
   }
 }
 
-/** A short while after a fault, an important process crashes or stops, because faults often come together. */
+/**
+ * Draws follow-up faults: shortly after some faults, an important process crashes or pauses. Real faults also
+ * often come together.
+ */
 function aftershocks(
   context: DrawContext,
   kinds: readonly FaultKind[],
@@ -159,7 +164,10 @@ function aftershocks(
 
 const forMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(from, to)
 
-/** Any process that keeps data, named as often by its role as by its name. */
+/**
+ * Draws a coordinator or a data server. Half of the time it is chosen by name, and otherwise by role, such as
+ * "the tail".
+ */
 function anyNode(context: DrawContext): Target {
   const { rng, coordinators, servers } = context
   if (rng.chance(0.5)) return { role: 'process', name: rng.pick([...coordinators, ...servers]) }
@@ -277,7 +285,8 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'bit-rot': (context) => ({
     type: 'bit-rot',
     target: context.rng.chance(0.8) ? anyServer(context) : inEnsemble(context),
-    // The server must stay down long enough to be replaced, or the nemesis skips the fault.
+    // The server must stay down long enough to be replaced in its chains. Otherwise its disk must not be
+    // lost, and the fault is skipped.
     downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
   }),
   'clock-rate': (context) => ({
@@ -370,8 +379,8 @@ function moveHead({ rng, chains, servers }: DrawContext): Fault {
   const target: Target = rng.chance(0.8)
     ? { role: rng.pick(['middle', 'tail'] as const), chain }
     : { role: 'process', name: rng.pick(servers) }
-  // A head pauses writes for one second during a rotation. If it is cut off for longer, the chain may move on
-  // without it.
+  // While a head hands its position to another member, it pauses writes for one second. Cut it off for longer
+  // than that, so that it may resume although the chain already has a new head.
   const cut = rng.chance(0.4) && { cutMs: 1_200 + rng.below(800) }
   const crash = rng.chance(0.2) && { crashes: { role: rng.pick(['head', 'middle', 'tail'] as const), chain } }
   return { type: 'move-head', target, chain, ...cut, ...crash }
@@ -388,7 +397,8 @@ function drawShape(context: DrawContext): PartitionShape {
   const type = rng.pick(['halves', 'alone', 'alone', 'control', 'bridge', 'leader'] as const)
   if (type === 'halves') return { type, share, order }
   if (type === 'control') return { type, target: anyServer(context) }
-  // A deposed leader that is cut off does not learn of its successor, but its clients still reach it.
+  // Cut the Raft leader off from all but its clients. It then does not learn that a new leader was elected,
+  // and still receives requests.
   if (type === 'leader') return { type: 'alone', target: { role: 'leader' }, clientsToo: false }
   if (type === 'bridge') return { type, over: anyNode(context), share, order }
   return { type, target: anyNode(context), clientsToo: rng.chance(0.5) }
@@ -424,9 +434,9 @@ function drawEnvironment(
 }
 
 /**
- * The bound is on how fast *one* clock runs against *another*. A lease is shortened by `1 - bound`, so it
- * holds where no rate exceeds another one by more than `1 / (1 - bound)`. Each clock may therefore be off by
- * a little less than half of the bound.
+ * Draws the rate of one clock, within the drift that leases tolerate. A lease is shortened by the factor `1 -
+ * bound`, so it is safe if no clock runs more than `1 / (1 - bound)` times as fast as another. One clock may
+ * be slow while another is fast. So each may be off by a little less than half of the bound.
  */
 function drawRate(rng: Rng): number {
   const most = 0.47 * DRIFT_BOUND

@@ -73,7 +73,10 @@ export const CHANGES_OF_MEMBERS: readonly FaultKind[] = [
 
 export const MOVES_OF_SLOTS: readonly FaultKind[] = ['slot-moves', 'scale-chains']
 
-/** Kinds that lose the coordinators' tree, so that only the store can be checked. */
+/**
+ * Kinds of faults that destroy data of the coordinators. In a run with one of them, only the key-value
+ * store's guarantees can be checked, not the coordinators'.
+ */
 export const LOSSES_OF_THE_TREE: readonly FaultKind[] = ['coordinators-emptied', 'coordinators-restored']
 
 /**

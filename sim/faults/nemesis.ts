@@ -17,12 +17,15 @@ import { allServersAreThere, leaderOf, mayLose, resolve } from './targets.ts'
 /** Interval at which the simulated operator checks whether a disk may be wiped. */
 const OPERATOR_MS = 200
 /**
- * A version query is rarely pending. So a fault that targets a replica with one polls at this interval, for
- * at most `ASKER_WITHIN_MS`.
+ * Some faults target a replica while it waits for the tail's reply to a version query. That state is brief,
+ * so the fault looks for it at this interval, for at most `ASKER_WITHIN_MS`.
  */
 const ASKER_MS = 0.5
 const ASKER_WITHIN_MS = 2_000
-/** Poll interval of an ambush. A slot move lasts longer than a query, so it can poll less often. */
+/**
+ * How often an `ambush` fault checks whether some process has the role that it waits for, such as a role in a
+ * slot move. A move lasts longer than a version query, so this interval is longer than `ASKER_MS`.
+ */
 const AMBUSH_MS = 10
 
 /**
@@ -104,7 +107,8 @@ export class Nemesis {
     this.#links.end()
     this.#cluster.harshRaft(null)
     this.#cluster.giveAddressesAway(false)
-    // Coordinators that were restored from an old backup may still have a drain that had already ended.
+    // End the drain (removal from the chains) of every server. Coordinators that were restored from an old
+    // backup may still list a drain that had already ended.
     for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
     this.#cluster.scale(null)
     const beyond = this.#plan.kinds.includes('drift-beyond')
@@ -298,8 +302,8 @@ export class Nemesis {
   }
 
   /**
-   * Loses the coordinators' disks. This happens only once in a run, because a backup from before an earlier
-   * loss must not be restored.
+   * Replaces the disks of all coordinators with an old backup, or empties them. This happens only once in a
+   * run, because a backup from before an earlier loss must not be restored.
    */
   #loseCoordinators(copied: 'disks' | 'nothing', copyAgeMs: number, downMs: number): void {
     if (this.#hasLostCoordinators) return
@@ -314,8 +318,8 @@ export class Nemesis {
       this.#hasOldCopy = copied === 'disks'
       this.#coordinatorOutage(downMs)
       putBack()
-      // The disks were replaced, so none is corrupt. Wiping one later would lose data that the ensemble
-      // relies on.
+      // The coordinators' disks were replaced, so none is corrupt any more. Unmark them: a marked disk would
+      // be wiped later, which would lose data that the other coordinators rely on.
       for (const { name } of this.#cluster.view.coordinators) this.#rotten.delete(name)
     }
     this.#after(copyAgeMs, lose)
@@ -370,7 +374,7 @@ export class Nemesis {
     this.#after(forMs, () => this.#links.restore(pairs))
   }
 
-  /** Ordered pairs that the partition cuts. */
+  /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
   #pairsOf(shape: PartitionShape, names: readonly string[]): [string, string][] {
     if (shape.type === 'control') {
       const alone = this.#who(shape.target)
@@ -446,8 +450,8 @@ export class Nemesis {
   }
 
   /**
-   * A server crashes, is replaced in its chains, and finds its log corrupt when it restarts. A coordinator
-   * stays down until the faults are over.
+   * Corrupts a log on a disk. A data server crashes, is replaced in its chains, and finds its log corrupt
+   * when it restarts. If the victim is a coordinator, it stays down until all faults are over.
    */
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return

@@ -5,7 +5,10 @@ import { leaderOf } from './targets.ts'
 
 export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
-/** The faults that the nemesis provides for this scenario. It ends them when it heals the cluster. */
+/**
+ * Functions with which this scenario injects faults. The fault injector (`Nemesis`) provides them, and ends
+ * these faults when it heals the cluster.
+ */
 interface OldLeaderTools {
   readonly cluster: FaultTarget
   after(ms: number, run: () => void): void
@@ -54,7 +57,7 @@ export class OldLeader {
     const raft = a === null ? null : this.#raft(a)
     if (a === null || raft === null || this.#names.length < 3) return this.#end()
     const { term } = raft
-    // A still receives the requests of clients.
+    // Cut the leader `a` off from the other coordinators only. It still receives the requests of clients.
     this.#cutPairs(this.#names.filter((name) => name !== a).map((name) => [a, name]))
     for (const client of cluster.clients) cluster.burst(client, this.#fault.tail)
     const hasTail = () => raft.log.last - raft.commit >= this.#fault.tail
@@ -77,7 +80,7 @@ export class OldLeader {
     this.#when(isReady, ELECTED_WITHIN_MS, () => this.#return(a, this.#leaderAbove(term)))
   }
 
-  /** Reconnects A to just enough members for a majority. */
+  /** Reconnects the old leader `a` to just enough coordinators to form a majority. */
   #return(a: string, c: string | null): void {
     if (c === null) return this.#end()
     this.#tools.cluster.note(`old leader ${a} returns, ${c} is cut off`)
@@ -91,7 +94,8 @@ export class OldLeader {
         ELECTED_WITHIN_MS,
         () => this.#end(),
       )
-    // A's vote for itself is the last write that its disk finishes before it stalls.
+    // Wait until the old leader `a` is a candidate and has saved its vote for itself. That is the last write
+    // that its disk finishes before it stalls.
     const hasVoted = () => this.#raft(a)?.role.type === 'candidate' && this.#isDurable(a)
     this.#when(
       () => hasVoted() || this.#leaderAbove(term) === a,
@@ -111,7 +115,8 @@ export class OldLeader {
   }
 
   /**
-   * Crashes A once its followers hold what it appended in its new term. A's own disk does not hold it yet.
+   * Crashes the re-elected leader `a` once its followers hold the entry that it appended in its new term. Its
+   * own disk is stalled, and does not hold that entry yet.
    */
   #spread(a: string, majority: readonly string[]): void {
     const isSpread = () => {

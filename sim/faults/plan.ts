@@ -18,7 +18,8 @@ const target = v.variant('role', [
   // A replica of this chain that waits for the reply to a version query. If there is none, the fault is
   // skipped.
   v.object({ role: v.literal('asker'), chain: text }),
-  // The head of this chain that has yielded its position, but has not yet learned that the chain has rotated.
+  // The head of this chain while it hands its position to another member: it has stopped acting as the head,
+  // but has not yet received the new configuration.
   v.object({ role: v.literal('yielder'), chain: text }),
   // The coordinators' leader, a follower, or the coordinator that runs the manager.
   v.object({ role: v.literal('leader') }),
@@ -32,20 +33,21 @@ const target = v.variant('role', [
 export type Target = Parsed<typeof target>
 
 /**
- * Shape of a partition. `order` shuffles the processes, and all sides are given as shares of them, so that a
- * shape fits any cluster.
+ * How a network partition splits the processes. `order` is a seed for shuffling them, and `share` is the
+ * fraction that goes to one side. So the same shape fits a cluster of any size.
  */
 const shape = v.variant('type', [
   v.object({ type: v.literal('halves'), share, order: count }),
   v.object({ type: v.literal('alone'), target, clientsToo: flag }),
-  // One process is cut off from all coordinators and from nobody else. Leases exist for this case.
+  // One process is cut off from all coordinators, but still reaches everything else. It may then be removed
+  // from its chain without knowing it, which is why leases exist.
   v.object({ type: v.literal('control'), target }),
   // Two sides that see each other through one process only.
   v.object({ type: v.literal('bridge'), over: target, share, order: count }),
 ])
 export type PartitionShape = Parsed<typeof shape>
 
-/** Faults of the network between coordinators. See `HarshModel`. */
+/** The shares of messages between coordinators that are duplicated, delayed or lost. See `HarshModel`. */
 const harsh = v.object({ duplicate: share, late: share, lateUs: amount, lose: share })
 
 /** One fault. A lasting fault carries its own duration, so that each action can be removed independently. */
@@ -70,8 +72,9 @@ const fault = v.variant('type', [
   // The coordinators' disks are copied now, and the copy is restored after this time.
   v.object({ type: v.literal('coordinators-restored'), copyAgeMs: amount, downMs: amount }),
   v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: amount }),
-  // See `OldLeader`. The fields give the number of requests that fill the old leader's log, and what the next
-  // leader does before it is cut off.
+  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldLeader`). `tail`: the
+  // number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before it is cut
+  // off too.
   v.object({
     type: v.literal('old-leader'),
     meanwhile: v.picklist(['commits', 'nothing']),
@@ -82,13 +85,14 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('drain'), target, forMs: amount }),
   // Changes the replication factor of all chains for a while.
   v.object({ type: v.literal('scale'), replicas: positive, forMs: amount }),
-  // Moves a share of all slots to the chain `to`. The range surrounds a slot whose keys are in use, which
-  // `from` selects. The order is cancelled if it is not done after `forMs`.
+  // Moves a range of hash slots to the chain `to`. `share` is the size of the range, as a fraction of all
+  // slots. `from` selects a slot whose keys are in use, and the range surrounds it. The move is cancelled if
+  // it is not done after `forMs`.
   v.object({ type: v.literal('move-slots'), to: text, from: share, share, forMs: amount }),
   v.object({ type: v.literal('scale-chains'), chains: positive }),
   // Waits until some process has the target's role, and crashes it `afterMs` later.
   v.object({ type: v.literal('ambush'), target, afterMs: amount, downMs: amount }),
-  // The target becomes the head of the chain, if it is a member. During the rotation, the old head may be cut
+  // Makes the target the head of the chain, if it is a member. During that change, the old head may be cut
   // off from everything except clients, and a process may crash.
   v.object({
     type: v.literal('move-head'),
@@ -132,7 +136,9 @@ const plan = v.object({
   actions: v.array(action),
 })
 export type FaultPlan = Parsed<typeof plan> & {
-  /** This run has no data servers: see `drawStorm`. */
+  /**
+   * True for an election storm: a run with only coordinators and frequent Raft elections (see `drawStorm`).
+   */
   readonly storm?: true
 }
 
@@ -174,7 +180,8 @@ export const promisesOf = ({ kinds }: Pick<FaultPlan, 'kinds'>) => ({
   /** No acknowledged write is ever lost. */
   writesStay: !kinds.includes('override'),
   /**
-   * The coordinators' tree is never rolled back. If false, only the part that data servers know is restored.
+   * The coordinators never lose committed data. If false, their data may be lost, and only the part that data
+   * servers know is restored.
    */
   treeStays: !kinds.some((kind) => LOSSES_OF_THE_TREE.includes(kind)),
 })

@@ -47,8 +47,8 @@ function drawScenes(rng: Rng, durationMs: number): FaultAction[] {
 
 function drawScene(rng: Rng, atMs: number): FaultAction[] {
   if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: drawOldLeader(rng) }]
-  // The leader is paused while another is elected and commits. When it resumes, its clients' requests reach
-  // it before it learns of the new leader (Raft §8).
+  // Pause the Raft leader, so that a new leader is elected and commits entries. When the old leader resumes,
+  // its clients' requests reach it before it learns of the new leader (Raft §8).
   const target: Target = { role: 'leader' }
   const asleepMs = rng.scale(400, 2_500)
   const shape = { type: 'alone', target, clientsToo: false } as const
@@ -60,8 +60,9 @@ function drawScene(rng: Rng, atMs: number): FaultAction[] {
 }
 
 /**
- * Duplicates and delays most messages between coordinators, while clients move from one member to the next.
- * So a forwarded request arrives again after its session has moved to another connection.
+ * Duplicates and delays most messages between coordinators, while clients reconnect from one coordinator to
+ * the next. So a request that was forwarded to the leader may arrive again after its client has moved to
+ * another connection.
  */
 function drawEchoes(rng: Rng, { coordinators, clients, durationMs }: DrawOptions): FaultAction[] {
   const lateUs = rng.scale(200_000, 3_000_000)
@@ -93,7 +94,7 @@ function drawTrouble(context: DrawContext, gaps: readonly [number, number]): Fau
   }
 }
 
-/** Draws the leader more often than all others together. */
+/** Draws the coordinator that a fault hits. It is the Raft leader more than half of the time. */
 function anyOf({ rng, names }: DrawContext): Target {
   return rng.chance(0.55) ? { role: 'leader' } : { role: 'process', name: rng.pick(names) }
 }
@@ -143,7 +144,7 @@ function drawEnvironment(rng: Rng): Environment {
   return {
     latencyUs: [latency, Math.round(latency * (1 + 2 * rng.fraction()))],
     slowMessageShare: rng.pick([0, 0.02]),
-    // A link that was cut for a moment survives, and its messages arrive late.
+    // A connection breaks only after a cut of at least 0.3 s. After a shorter cut, its messages arrive late.
     breakAfterUs: [300_000, rng.scale(400_000, 8_000_000)],
     fsyncUs: [sync, sync * 2],
     slowSyncShare: rng.pick([0, 0.02]),

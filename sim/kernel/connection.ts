@@ -46,7 +46,7 @@ interface End {
   events: LinkEvents | null
   /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
-  /** Messages that are blocked by a cut, in the order of sending. */
+  /** Messages that wait because the network between the two ends is cut, in the order of sending. */
   readonly held: Parcel[]
   /** Messages in flight to this end, in the order of arrival. */
   readonly coming: Parcel[]
@@ -59,8 +59,8 @@ interface End {
   readonly early: Map<number, Parcel>
   closed: boolean
   /**
-   * Number of overdue messages at the front of `coming`, whose arrival time passed while the user held the
-   * first of them.
+   * Number of messages at the front of `coming` that are overdue. Their arrival time passed while a user of
+   * the teaching page held the first of them back.
    */
   missed: number
   /** Number of scheduled arrivals to ignore, because their messages were already delivered early. */
@@ -82,7 +82,10 @@ export class Connection {
   readonly #receiveFar = () => this.#receive(this.#far as End)
   #opened = false
   #broken = false
-  /** Counts the cuts, so that a timeout from an earlier cut can be ignored. */
+  /**
+   * Changes whenever a network cut begins or ends. A timeout compares it, to ignore itself if its cut is
+   * over.
+   */
   #cutNumber = 0
 
   constructor(
@@ -176,7 +179,7 @@ export class Connection {
     this.#cutNumber++
     this.#sendHeld(this.#near)
     if (this.#far !== null) this.#sendHeld(this.#far)
-    // The cut has also delayed the notice that an end has closed the link.
+    // If one end closed the link during the network cut, the other end could not be told. Tell it now.
     for (const end of [this.#near, this.#far]) if (end?.closed) this.#endOther(end, 'reset', true)
   }
 
@@ -223,7 +226,7 @@ export class Connection {
     else this.#take(to)
   }
 
-  /** Called when the first message of `coming` arrives. */
+  /** Called when the oldest message in flight to this end arrives. */
   #take(to: End): void {
     const from = this.#otherOf(to)
     const parcel = to.coming.shift()
@@ -354,7 +357,7 @@ export class Connection {
     }
   }
 
-  /** Delivers messages that were held by hand and are overdue. */
+  /** Delivers the messages that are overdue because a user of the teaching page held them back. */
   #goOn(to: End): void {
     while (to.missed > 0 && to.coming[0]?.stopped === false && !this.#broken && !to.closed) {
       to.missed--

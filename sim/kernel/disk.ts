@@ -9,8 +9,9 @@ export interface DiskModel {
 }
 
 /**
- * Upper bound on one sync. Without it, a sync that begins on a slow disk could outlast both the fault and the
- * time in which the cluster must recover (seed 920001623).
+ * Longest time that one sync may take. Without this limit, a sync that begins during a slow-disk fault could
+ * last longer than the time in which the cluster must recover. The run with seed 920001623 failed in that
+ * way.
  */
 const SYNC_US_MAX = 20_000_000
 
@@ -61,8 +62,9 @@ interface LogEvents {
 }
 
 /**
- * A write-ahead log on a simulated disk, which syncs in virtual time. A crash keeps the synced records and a
- * random prefix of the rest: the page cache may have been written out, and a torn record is dropped.
+ * A write-ahead log on a simulated disk, whose syncs take virtual time. A crash keeps the synced records, and
+ * a random prefix of the unsynced ones. This models that the operating system may have written some of them
+ * already, and that recovery drops a half-written record.
  */
 export class SimLog<Record> extends ForgetfulLog<Record> {
   readonly #disk: SimDisk

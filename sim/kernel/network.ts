@@ -52,8 +52,8 @@ export class Network {
   standIn: (from: string, to: string) => string = (_, to) => to
 
   /**
-   * Connects to a listener of another process, which sees the dialler under the name `as`. Messages that are
-   * sent before the link is open wait for it.
+   * Connects to a listener of another process. That process sees the caller under the name `as`. Messages
+   * that are sent before the link is open wait until it is.
    */
   dial(from: SimProcess, to: string, listener: string, events: LinkEvents, as = from.name): Link {
     const connection = new Connection(this, this.#scheduler, { from, to, listener, events })
@@ -132,8 +132,8 @@ export class Network {
     let us = from + this.#rng.fraction() * (to - from)
     if (this.#rng.chance(this.model.slowShare)) us *= 1 + 9 * this.#rng.fraction()
     if (this.#slow.size === 0) return us
-    // Bound the latency. Messages in flight keep their arrival time when the link becomes fast again, and
-    // later messages would wait behind them.
+    // Limit the latency of a slowed link. A message in flight keeps its arrival time when the link becomes
+    // fast again, so one very slow message would block all later ones long after the fault.
     return Math.max(us, Math.min(us * (this.#slow.get(`${a}>${b}`) ?? 1), SLOWEST_US))
   }
 

@@ -6,13 +6,16 @@
 export interface Parcel {
   /** Number among all messages of a network. */
   readonly id: number
-  /** Number among the messages of this end of its link. */
+  /** The sequence number of the message among those that its sender has sent on this link. */
   readonly number: number
   readonly payload: unknown
   readonly sentUs: number
   /** Scheduled time of arrival, or -1 if the message has not left yet. */
   dueUs: number
-  /** Counts the manual changes, so that a delay from an earlier change can be ignored. */
+  /**
+   * Counts how often a user has changed this message by hand. A timer from an earlier manual delay compares
+   * it, to see that it is outdated.
+   */
   stops: number
   /** True while the user holds the message. All later messages on the link wait too. */
   stopped: boolean
@@ -24,9 +27,12 @@ export interface ParcelView {
   readonly id: number
   readonly from: string
   readonly to: string
-  /** True if the sender is the end that dialled. On a request-reply link, the message is then a request. */
+  /**
+   * True if the sender is the end that opened the connection. On a request-reply link, the message is then a
+   * request.
+   */
   readonly byDialler: boolean
-  /** The listener at which the link was dialled. */
+  /** The name of the listener to which the connection was opened, such as `peer` or `client`. */
   readonly listener: string
   readonly payload: unknown
   readonly sentUs: number

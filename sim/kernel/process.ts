@@ -10,7 +10,7 @@ const ITERATION_US = 20
 /** Limit on consecutive iterations at the same virtual time. Exceeding it indicates an endless loop. */
 const ITERATIONS_MAX = 1000
 
-/** The parts that all processes of a world share. */
+/** The parts that all processes of one simulation share. */
 export interface Kernel {
   readonly scheduler: Scheduler
   readonly trace: Trace
@@ -21,7 +21,7 @@ export interface Kernel {
   readonly iterationUs?: number
   /** An unexpected error was thrown: a broken invariant or another bug. The process has ended. */
   onBug(process: SimProcess, error: unknown): void
-  /** Called after each thing that a process does, for observers. */
+  /** A hook for invariant checks. It is called each time that a process has run an action. */
   ran?(process: SimProcess): void
 }
 
@@ -36,7 +36,10 @@ export class SimProcess {
   readonly rng: Rng
   /** Number of this incarnation. Callbacks of earlier incarnations do nothing. */
   incarnation = 0
-  /** True: anything that the process does may settle promises. */
+  /**
+   * If true, any action of this process may resolve or reject promises. The scheduler then runs promise
+   * callbacks after each action.
+   */
   usesPromises = false
   #alive = false
   #crashListeners: (() => void)[] = []
@@ -49,12 +52,13 @@ export class SimProcess {
   #clockUs = 0
   #clockSinceUs = 0
   #wallSkewMs = 0
-  /** The most negative skew that the wall clock has ever had, or 0. */
+  /** The furthest that the wall clock has ever been set back, as a negative number, or 0 if it never was. */
   leastWallSkewMs = 0
   readonly #iterationUs: number
   #iterationEnds: (() => void)[] = []
   /**
-   * True while the process runs an action. If `iterationUs` is 0, the iteration ends right after the action.
+   * True while the process runs an action. If `iterationUs` is 0, the event-loop iteration ends right after
+   * that action.
    */
   #acting = false
 
@@ -197,8 +201,8 @@ export class SimProcess {
   }
 
   /**
-   * Calls `run` at the end of the iteration, after everything that arrives at about this moment. A function
-   * that is passed twice in one iteration is called once.
+   * Calls `run` at the end of the current event-loop iteration, after all events that arrive at about this
+   * moment. A function that is passed twice in one iteration is called once.
    */
   atIterationEnd(run: () => void): void {
     if (!this.#alive || this.#iterationEnds.includes(run)) return
@@ -289,7 +293,10 @@ interface TimerOptions {
   readonly ms: number
   readonly run: () => void
   readonly repeats: boolean
-  /** True: the callback may settle promises. */
+  /**
+   * Whether the timer's callback may resolve or reject promises, so that the scheduler must run their
+   * callbacks afterwards.
+   */
   readonly settles: boolean
 }
 

@@ -17,7 +17,7 @@ export class Rng {
     let hash = this.#seed ^ 0x811c9dc5
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
     const forked = new Rng(hash)
-    forked.fraction() // makes neighbouring seeds differ from the first draw on
+    forked.fraction() // discard one number, so that similar seeds diverge at once
     return forked
   }
 
@@ -30,7 +30,7 @@ export class Rng {
     return ((t ^ (t >>> 14)) >>> 0) / 4294967296
   }
 
-  /** The name that the cores use for `fraction`. */
+  /** The same as `fraction`, under the name that the protocol code (Raft, the client) expects. */
   next(): number {
     return this.fraction()
   }

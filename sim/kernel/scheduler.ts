@@ -18,16 +18,17 @@ class Occurrence implements Timer {
 }
 
 /**
- * Number of promise continuations in a row that may run before virtual time advances. It is fixed, because
- * there is no way to tell when none is left. A longer sequence continues after a later event, which is the
- * same event in every run.
+ * How many chained promise callbacks may run after an event, before virtual time advances. The number is
+ * fixed, because portable JavaScript cannot tell when no callback is left. A longer chain continues after a
+ * later event. That event is the same in every run, so runs stay deterministic.
  */
 const HOPS = 64
 
 /**
- * Virtual time in whole microseconds, and the events that happen in it. Events of one moment run in the order
- * in which they were scheduled, so a run is a function of its seed. Promises are settled between events, and
- * only after `promised` was called, because they cost more than most events.
+ * Virtual time in whole microseconds, and the queue of events that happen in it. Events of one moment run in
+ * the order in which they were scheduled, so a run depends only on its seed. Promise callbacks run between
+ * events. Waiting for them costs more than most events, so the scheduler waits only after a call of
+ * `promised`.
  */
 export class Scheduler {
   #nowUs = 0
@@ -36,7 +37,10 @@ export class Scheduler {
   readonly #heap: Occurrence[] = []
   /** Number of events so far. */
   count = 0
-  /** Waits until no promise can make progress, if the platform can detect that. If null, `HOPS` applies. */
+  /**
+   * An optional function that waits until no promise callback is left to run. If null, the scheduler waits
+   * for a fixed number of callbacks (`HOPS`).
+   */
   settle: (() => Promise<void>) | null = null
 
   get nowUs(): number {
@@ -83,7 +87,10 @@ export class Scheduler {
     }
   }
 
-  /** Runs all events of this span of time, for worlds without promises. */
+  /**
+   * Runs all events of the next `us` microseconds synchronously. Use it only if the simulated code has no
+   * promises.
+   */
   runFor(us: number): void {
     const untilUs = this.#nowUs + us
     let isOver = false

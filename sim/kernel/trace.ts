@@ -2,9 +2,9 @@
 export type TraceReader = (atUs: number, who: string, what: string) => void
 
 /**
- * A hash of all events in order: two runs are the same if and only if their hashes are. If there is a reader,
- * every event is also described in words. The words are not hashed, so reading a run does not change its
- * hash.
+ * A hash of all events of a run, in order. Two runs are the same if and only if their hashes are. If a
+ * `TraceReader` is attached, it also receives a description of every event. Descriptions are not hashed, so
+ * attaching a reader does not change the hash.
  */
 export class Trace {
   #a = 0x811c9dc5

@@ -24,11 +24,17 @@ export interface HarshModel {
   readonly late: number
   readonly lateUs: number
   readonly lose: number
-  /** A generation number. Late messages and duplicates from another generation are dropped. */
+  /**
+   * A counter that `dropLate` increases. A delayed or duplicated message is dropped if the counter has
+   * changed since it was sent.
+   */
   readonly era?: number
 }
 
-/** A `HarshModel` that can be changed while transports use it. With all shares at 0 it has no effect. */
+/**
+ * Rates of message loss, duplication and delay that can be changed while transports use them. With all rates
+ * at 0, messages are not affected.
+ */
 export class HarshSwitch implements HarshModel {
   duplicate = 0
   late = 0
@@ -53,9 +59,9 @@ export class HarshSwitch implements HarshModel {
 }
 
 /**
- * Exchanges messages between named processes as a real transport does: in order while the link is up, and
- * dialled when there is something to send. A process that does not listen (a client) is answered over the
- * link that it has dialled.
+ * Exchanges messages between named processes, as the real transport does. It connects when there is something
+ * to send, and messages arrive in order while the connection lasts. A client accepts no connections, so
+ * replies to it use the connection that it has opened.
  */
 export class SimTransport {
   readonly #network: Network
@@ -106,14 +112,19 @@ export class SimTransport {
     })
   }
 
-  /** With `toClient`, uses the link that the peer has dialled, and drops the message if there is none. */
+  /**
+   * Sends a message. With `toClient`, it uses the connection that the receiver has opened, and drops the
+   * message if there is none.
+   */
   send(to: string, payload: unknown, toClient = false): void {
     if (toClient) this.#accepted.get(to)?.send(payload)
     else if (this.#harsh === null) this.#linkTo(to).send(payload)
     else this.#sendHarshly(this.#harsh, to, payload)
   }
 
-  /** Closes the link that was dialled to this peer. No event follows. */
+  /**
+   * Closes the connection that this process has opened to `peer`. This process gets no event for the closing.
+   */
   hangUp(peer: string): void {
     this.#dialled.get(peer)?.close()
     this.#dialled.delete(peer)
@@ -129,7 +140,8 @@ export class SimTransport {
     const late = rng.chance(harsh.late)
     if (!late) this.#linkTo(to).send(payload)
     if (!late && !rng.chance(harsh.duplicate)) return
-    // The message bypasses the link, as if an earlier connection still carried it.
+    // Send the late or duplicate message over a new connection, so that it can arrive out of order. This
+    // imitates a message that was still in flight on an earlier connection.
     const { scheduler } = this.#process.kernel
     const { era } = harsh
     scheduler.after(rng.fraction() * harsh.lateUs, () => {

@@ -21,7 +21,10 @@ import { NODE_ARGS } from './node-args.ts'
 /** The host on which a process runs, as addressed by the other processes and the parent. */
 export interface LocalSite {
   readonly host: string
-  /** The command that starts the program there (see `LocalProcess`). */
+  /**
+   * A command prefix, such as `nsenter` with its arguments, that starts a program on this host (see
+   * `LocalProcess`).
+   */
   readonly launcher: readonly string[]
 }
 
@@ -55,7 +58,8 @@ export interface LocalClusterOptions {
   readonly sessionTimeoutMs?: number
   readonly logLevel?: string
   /**
-   * Gives each server a Redis listener. With `proxy`, it also serves keys of other servers. Default: none.
+   * Gives each server a Redis listener. With `cluster` it redirects clients for keys of other servers, and
+   * with `proxy` it serves those keys too. Default: none.
    */
   readonly redis?: 'cluster' | 'proxy'
   /** Options that every process gets as `CATENARY_...` variables. Default: none. */
@@ -347,7 +351,8 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
       '--coordinator',
       client,
       ...(options.redis === undefined ? [] : ['--redis-port', String(ports.get(name)?.redis)]),
-      // These servers need no separate peer port, so its number is free for the Redis replica port.
+      // A `peer` port is reserved for every process, but data servers do not need it. So use it as the port
+      // for Redis reads at replicas.
       ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
       ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
       ...(options.ownZones ? ['--zone', name] : []),
@@ -384,7 +389,8 @@ function environmentOf(options: LocalClusterOptions) {
     ...options.env,
     CATENARY_TRANSPORT: transport,
     ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
-    // The caller chose these addresses, and is responsible for who can reach them.
+    // Allow running without a secret. The caller has chosen the hosts with `site`, and is responsible for who
+    // can reach them.
     ...(options.secret === undefined && options.site !== undefined && { CATENARY_INSECURE: 'true' }),
   }
 }

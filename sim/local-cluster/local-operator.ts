@@ -1,4 +1,7 @@
-/** Gives orders to the manager of a local cluster, for the demo, the torture and the comparison. */
+/**
+ * Sends operator commands to the manager of a local cluster. The demo, the torture test and the benchmarks
+ * use it.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'

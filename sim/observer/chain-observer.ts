@@ -22,7 +22,10 @@ interface Chain {
   newest: ChainConfig | null
   /** Replicas by server, also those of servers that are down now. */
   readonly seen: Map<string, Seen>
-  /** True from an operator's order to reset the chain until a replica serves in the reset chain. */
+  /**
+   * True while the chain is being reset by an operator, which may lose committed entries. It becomes false
+   * when a replica serves again.
+   */
   overridden: boolean
   isRemoved?: true
 }
@@ -52,10 +55,12 @@ export class ChainObserver {
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     const chain = this.#chain(config.chain)
     checkSuccession(before, config, chain.overridden)
-    // Restored coordinators may commit the end of a move again, after the old owner has deleted its copy.
+    // Coordinators that were restored from a backup may commit the configuration that ends a slot move a
+    // second time. Do not compare the moved data then, because the old chain may have deleted its copy.
     const isRepeated = JSON.stringify(chain.configs.get(config.epoch)) === JSON.stringify(config)
     chain.configs.set(config.epoch, config)
-    // Members that do not know of the removal yet keep running among themselves, but they have no slots.
+    // Do not treat the removal as the newest configuration. Members that do not know of it yet keep working
+    // in the previous one. That is harmless, because the chain owns no keys.
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
     if (!isRepeated) this.#checkMoved(before, config)
@@ -189,8 +194,9 @@ export class ChainObserver {
    */
   #checkBegins(chain: Chain, replica: Replica): void {
     const { log, self, config, incarnation } = replica
-    // An incarnation that the newest configuration has dropped may receive its handoff late. That is
-    // harmless: it has no lease, and commits nothing that the other replicas lack.
+    // A replica that the newest configuration has already removed may still receive its predecessor's data
+    // and begin to serve. That is harmless: it has no lease, and commits nothing that the other replicas
+    // lack.
     if (chain.newest !== null && sameIncarnation(chain.newest, { server: self, incarnation }) === null) return
     const alone = config?.members.filter(({ serving }) => serving).length === 1
     if (alone && (chain.overridden || !this.#sync)) {
@@ -215,16 +221,17 @@ export class ChainObserver {
   #checkCommit(chain: Chain, seen: Seen, replica: Replica): void {
     const { log, self } = replica
     const upTo = log.commit.seq
-    // A replica's commit point may go back only when it starts over: with a snapshot, or after a crash that
-    // lost an unsynced commit hint.
+    // A replica's commit point may go back only while it is not serving. That happens when it restarts from a
+    // snapshot, or when a crash has lost the unsynced log record of its commit point.
     must(
       'CleanMeansCommitted',
       upTo > seen.commit || !replica.serving,
       self,
       () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
     )
-    // A serving replica commits only entries that its log has received. A joiner's commit point may be ahead
-    // of its log, which then still contains discarded entries.
+    // A serving replica commits only entries that it has received, so `seen.got` can supply those that its
+    // log has trimmed. That is not true for a joining replica: its commit point may be ahead of its log,
+    // which may still hold entries that the chain has discarded.
     const got = replica.serving ? seen.got : null
     const from = Math.min(seen.commit, upTo)
     let first: Entry | null = null
@@ -248,7 +255,10 @@ export class ChainObserver {
     })
   }
 
-  /** If entries were trimmed or came in a snapshot, only the position of the last one can be checked. */
+  /**
+   * Checks that the epoch and seq of a committed entry match the chain's history. Used when the entries
+   * themselves are not available, because they were trimmed or came in a snapshot.
+   */
   #checkPosition(chain: Chain, position: Position, self: string): void {
     if (position.seq === 0) return
     const known = chain.log.at(position.seq)
@@ -269,12 +279,12 @@ export class ChainObserver {
     const epochBefore = seen.config?.epoch ?? 0
     const epochNow = replica.config?.epoch ?? 0
     const now = isTail(replica) && replica.serving ? replica.config : null
-    // Within one iteration the replica may have committed as the tail, and then adopted an epoch in which it
-    // is no longer the tail.
+    // Also consider the configuration at the previous check. The replica may have committed as the tail, and
+    // then adopted an epoch in which it is no longer the tail, all in one event-loop iteration.
     const before = seen.serving && wasTail(seen, self) ? seen.config : null
     const config = now ?? before
-    // The replica may have been the tail in an epoch that we did not see, or until its disk failed in this
-    // event.
+    // Skip the check if we cannot know whether the replica was the tail. It may have passed through an epoch
+    // between two of our checks, or may have been the tail until its disk failed just now.
     if (config === null && (epochNow > epochBefore + 1 || (replica.storageFailed && epochNow > epochBefore)))
       return
     must(
@@ -356,8 +366,9 @@ export class ChainObserver {
   }
 
   /**
-   * Checks that a tail holds a lease when it answers a version query. Call this for each `version-reply` with
-   * a commit that a server sends, because the asker's lease does not prove that the tail had one.
+   * Checks that a tail holds a lease when it answers a version query. The lease of the asking replica does
+   * not prove that, because the tail may have been replaced. Call this for each `version-reply` that carries
+   * a commit point.
    */
   versionAnswered(replica: Replica): void {
     const { newest, log } = this.#chain(replica.chain)
@@ -403,9 +414,9 @@ export class ChainObserver {
 }
 
 /**
- * CleanMeansCommitted: a tail knows of every commit so far. Before it answers anything, it commits all that
- * the former tail can have returned to clients. A tail of an old epoch may know less, but it has no lease and
- * cannot answer.
+ * Checks the invariant CleanMeansCommitted at a tail: its commit point includes every entry that was ever
+ * committed. So a new tail must commit all that the former tail may have returned to clients, before it
+ * answers anything. A tail of an old epoch may know less, but it has no lease and cannot answer.
  */
 function checkTail({ last }: CommittedLog, replica: Replica): void {
   if (!replica.serving || !isTail(replica)) return
@@ -427,8 +438,8 @@ const wasTail = ({ config, incarnation }: Seen, self: string): boolean => {
 const holds = ({ log }: Replica, entry: Position): boolean => entry.seq < log.base.seq || log.has(entry)
 
 /**
- * Whether the reads of a version query were answered: they no longer wait, and were not refused because the
- * replica stopped serving.
+ * Whether the replica has answered the reads that waited for this version query. That is so if they no longer
+ * wait and the replica still serves. A replica that has stopped serving has refused them instead.
  */
 function tookAnswer(replica: Replica, query: Query): boolean {
   const [read] = query.reads

@@ -14,7 +14,7 @@ export class CommittedLog {
   readonly chain: string
   /** `#entries[i]` has seq i + 1. */
   #entries: Entry[] = []
-  /** The seq of each request, by session. */
+  /** The log position (seq) of each committed write, by client session and request number. */
   #requests = new Map<number, Map<number, Seq>>()
   #store = new MemoryStore()
 
@@ -62,8 +62,8 @@ export class CommittedLog {
   }
 
   /**
-   * Removes the entries above `seq`. Such a loss is allowed only after an operator's override, or after a
-   * power cut without `sync`.
+   * Removes the committed entries above `seq`. Such a loss is allowed only after an operator has reset the
+   * chain, or after a power cut when the durability is not `sync`.
    */
   forgetAbove(seq: number): void {
     if (seq >= this.last) return
@@ -95,8 +95,8 @@ export class CommittedLog {
   }
 
   /**
-   * Compares a clean store that has applied the last seq with the history: keys, versions, values and expiry
-   * times. This is slow.
+   * Checks that a replica's store of committed values matches this history: keys, versions, values and expiry
+   * times. The store must have applied the newest entry. This is slow.
    */
   checkStore(store: CleanStore, who: string): void {
     const words = (key: Key) => () =>

@@ -61,7 +61,10 @@ export class Observer {
     look()
   }
 
-  /** From now on `look` is called after each event of this process, and replaces the usual check. */
+  /**
+   * Replaces the usual check of the process `name` with the function `look`, which is called after each event
+   * of that process.
+   */
   watch(name: string, look: () => void): void {
     this.#looks.set(name, look)
   }
@@ -78,9 +81,9 @@ export class Observer {
   }
 
   /**
-   * Checks all processes. This is almost free if nothing has changed, so call it after each event of the
-   * scheduler. A later call could check a read under a lease against a configuration that did not exist at
-   * the time of the read.
+   * Checks all processes. Call it after each event of the scheduler, which is almost free if nothing has
+   * changed. A delayed call could report a false violation, because it would judge a read by a configuration
+   * that was committed after the read.
    */
   lookAll(): void {
     for (const coordinator of this.#view.coordinators) {
@@ -90,7 +93,10 @@ export class Observer {
     for (const server of this.#view.servers) this.lookAtServer(server)
   }
 
-  /** Checks one server. This is also called between two messages of the same iteration. */
+  /**
+   * Checks one server. This is also called between two messages that the server handles in one event-loop
+   * iteration.
+   */
   lookAtServer(server: ServerView): void {
     this.chains.look(server)
     this.replicas.look(server)
@@ -112,10 +118,7 @@ export class Observer {
     return new SessionObserver(name, this.tree)
   }
 
-  /**
-   * Called for each `version-reply` with a commit that leaves a server, with the replica and the epoch of the
-   * reply.
-   */
+  /** Called when a tail answers a version query with its commit point. `epoch` is the epoch of the reply. */
   versionAnswered(replica: Replica, epoch: number): void {
     this.chains.versionAnswered(replica)
     this.replicas.versionAnswered(replica, epoch)
@@ -148,7 +151,8 @@ export class Observer {
         if (replays) return
         const known = [newest.get(config.chain) ?? null, remembered(config.chain)]
         const before = known.reduce((a, b) => ((a?.epoch ?? 0) >= (b?.epoch ?? 0) ? a : b))
-        // The restored tree repeats configurations that we have already seen.
+        // The coordinators were restored to an older state, so they may commit epochs that we have already
+        // seen. Skip those.
         if (before !== null && config.epoch <= before.epoch) return
         newest.set(config.chain, config)
         onConfig(before, config)

@@ -24,7 +24,10 @@ interface Seen {
   readonly terms: number[]
   last: number
   lastTerm: number
-  /** The term that the member led, and the last entry of its log then. */
+  /**
+   * The term in which this member was the leader, and the last entry of its log at that time. Null if it was
+   * not the leader.
+   */
   led: { readonly term: Term; readonly last: LogEntry | null; readonly lastIndex: number } | null
 }
 
@@ -207,13 +210,13 @@ export class RaftObserver {
       if (leader?.role.type === 'leader')
         checkComplete(other, leader.term, [committed], () => holds(leader, entry))
     this.#committed.push(committed)
-    // No other entry can be appended at this index now, though a lagging log may still hold an entry of
-    // another term there.
+    // The entry is final, so report it as committed. A lagging member may still hold an entry of another term
+    // at this index, but no member can append one any more.
     this.#onCommitted(entry, name)
   }
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
-    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // it may have held the entry
+    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // its lost disk may have held it
     const view = this.#view.coordinators.find((one) => one.name === voter)
     const member = view?.raft ?? this.#seen.get(voter)?.raft
     return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)

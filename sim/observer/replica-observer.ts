@@ -21,7 +21,10 @@ interface Seen {
   /** The configuration and the incarnation for which the replica's right to serve was last verified. */
   servesBy: ChainConfig | null
   servesAs: number
-  /** A lower bound on the last seq that the replica held when it answered the handshake of that link. */
+  /**
+   * A lower bound on the last seq that this replica held when it set up its current link to its successor.
+   * The successor must hold that much before it serves.
+   */
   heldAtLink: number
 }
 
@@ -45,7 +48,7 @@ export class ReplicaObserver {
   readonly #seen = new WeakMap<Replica, Seen>()
   /** The newest incarnation of each server whose session the coordinators have expired. */
   readonly #expired = new Map<string, Incarnation>()
-  /** The time of each server's newest renewal, on its own clock, and its session timeout. */
+  /** For each server, the time of its newest lease renewal (on its own clock) and its session timeout. */
   readonly #renewed = new Map<string, { readonly atMs: number; readonly sessionTimeoutMs: number }>()
   /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
   readonly #overridden = new Set<string>()
@@ -71,15 +74,15 @@ export class ReplicaObserver {
   }
 
   /**
-   * ReadUnderLease: when a server's registration moves to a new session, no lease or delegation of the old
-   * session may remain.
+   * Checks the invariant ReadUnderLease when a server registers with a new coordinator session. No lease of
+   * the old session may remain, and no permission for a client to cache a key (delegation).
    */
   onServerMoved(server: string): void {
     const view = this.#view.servers.find(({ name }) => name === server)
     for (const { chain, config, leaseUntil, delegations } of view?.replicas?.values() ?? [])
       must(
         'ReadUnderLease',
-        // The server has dropped the replica of a removed chain, and no longer updates its lease.
+        // Skip removed chains: the server no longer runs their replicas, so it does not reset their leases.
         config?.removed === true || (leaseUntil === 0 && delegations.count === 0),
         server,
         () =>
@@ -94,7 +97,7 @@ export class ReplicaObserver {
    */
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     if (before === null || !this.#leasesHold || this.#overridden.has(config.chain)) return
-    if (config.removed) return // a removed chain has no slots, so its members serve no keys
+    if (config.removed) return // a removed chain owns no keys, so it serves no reads
     for (const member of before.members) {
       if (sameIncarnation(config, member) !== null) continue
       const view = this.#view.servers.find(({ name }) => name === member.server)
@@ -139,9 +142,9 @@ export class ReplicaObserver {
   }
 
   /**
-   * ReadUnderLease: a lease counts from the moment when its renewal was sent, which is before the renewal was
-   * committed. So the lease expires before the session can (ARCHITECTURE §5). A late renewal does not revive
-   * an expired incarnation.
+   * Checks the invariant ReadUnderLease for a renewed lease. The lease must count from the moment when the
+   * renewal was sent, not from its later commit. So it expires before the coordinators can expire the session
+   * (ARCHITECTURE §5). A renewal must not give a lease to a server whose session has already expired.
    */
   #checkLease(server: ServerView, seen: Seen, replica: Replica): void {
     seen.leaseUntil = replica.leaseUntil
@@ -186,8 +189,8 @@ export class ReplicaObserver {
   }
 
   /**
-   * HandoffBeforeServing: after a handoff, the replica durably holds everything that its predecessor held
-   * then.
+   * Checks the invariant HandoffBeforeServing. When a new member begins to serve, it must durably hold
+   * everything that its predecessor held when it handed its data over.
    */
   #checkHandoff(seen: Seen, replica: Replica): void {
     seen.serving = replica.serving
@@ -209,9 +212,10 @@ export class ReplicaObserver {
   }
 
   /**
-   * CleanMeansCommitted: any serving member could become the tail, and must then commit everything that a
-   * tail has ever returned. So each must know that those entries are durable at itself and at all its
-   * predecessors.
+   * Checks that a serving replica knows that all committed entries are durable, at itself and at all its
+   * predecessors (invariant CleanMeansCommitted). The reason: any serving replica may become the tail, and a
+   * new tail commits only what it knows to be durable. It must not commit less than the old tail has
+   * returned.
    */
   #checkHeir(replica: Replica): void {
     const { chain, self, incarnation } = replica
@@ -234,8 +238,8 @@ export class ReplicaObserver {
    * leave (ARCHITECTURE §5).
    */
   versionAnswered(replica: Replica, epoch: number): void {
-    // The replica may have adopted another epoch in the same iteration. Then the answer still belongs to the
-    // old one.
+    // Skip the check if the replica has adopted another epoch since it answered. Its current state then says
+    // nothing about the answer.
     if (!this.#leasesHold || replica.config?.epoch !== epoch || !replica.alive) return
     must(
       'ReadUnderLease',
@@ -259,7 +263,7 @@ export class ReplicaObserver {
   fence(replica: Replica, message: ChainMessage): (() => void) | null {
     const { config } = replica
     if (config === null || message.type === 'config' || message.epoch >= config.epoch) return null
-    if (message.type.startsWith('slots-')) return null // these messages come from another chain
+    if (message.type.startsWith('slots-')) return null // slot moves carry another chain's epoch
     const before = stateOf(replica)
     return () => {
       const after = stateOf(replica)

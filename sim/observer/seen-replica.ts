@@ -13,14 +13,14 @@ export interface Seen {
   localReads: number
   query: Query | null
   /**
-   * Uncommitted entries that the replica received, by seq. Its log may have trimmed them by the time when
-   * they are committed.
+   * The uncommitted entries that the replica has received, by seq. The observer keeps them, because the
+   * replica's log may already have dropped an entry when the observer sees its commit.
    */
   readonly got: Map<number, Entry>
   last: number
   /**
-   * State of its links: the entries that it counts as sent to and received by its successor, and whether it
-   * is linked to its predecessor.
+   * The replica's view of its neighbours. `sent`: the last seq that it has sent to its successor. `received`:
+   * the last seq that the successor has confirmed. `linked`: whether its link to its predecessor is set up.
    */
   sent: number
   received: number
@@ -69,7 +69,7 @@ export function remember(seen: Seen, replica: Replica): void {
   seen.linked = replica.upstream?.linked ?? false
 }
 
-/** The entries above the commit point that an incarnation begins with. */
+/** The uncommitted entries in a replica's log, by seq. Used when the replica has just started. */
 function dirtyOf({ log }: Replica): Map<number, Entry> {
   const dirty = new Map<number, Entry>()
   for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {

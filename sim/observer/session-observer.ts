@@ -24,7 +24,7 @@ export interface TreeHistory {
 interface Sent {
   readonly xid: number
   readonly request: Request
-  /** Newest zxid that was committed when the request was sent. */
+  /** The newest zxid (ZooKeeper's transaction id) that was committed when the request was sent. */
   readonly committed: number
 }
 
@@ -49,7 +49,7 @@ export class SessionObserver {
   #forgotten: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
   /** Reply headers that `takeReply` has not returned yet, by xid. */
   readonly #replies = new Map<number, ReplyHeader>()
-  /** The mzxid that was read last, by path. */
+  /** For each path, the `mzxid` (zxid of the znode's last change) that this client has read last. */
   readonly #read = new Map<string, number>()
 
   constructor(name: string, tree: TreeHistory) {
@@ -66,8 +66,8 @@ export class SessionObserver {
   }
 
   /**
-   * Wraps a platform: the observer reads the packets of its links before they are handed on. A violation is
-   * thrown where the packet arrives.
+   * Wraps the client's network interface, so that this observer reads every packet before it is passed on. A
+   * violation is thrown from the code that receives the packet.
    */
   watching(platform: SessionPlatform): SessionPlatform {
     return {
@@ -95,7 +95,10 @@ export class SessionObserver {
     this.#replies.set(header.xid, header)
   }
 
-  /** The member has accepted the session, opened one, or refused it (with the timeout 0). */
+  /**
+   * Called when the coordinator answers the client's connect request. It has resumed the session, opened a
+   * new one, or refused it (with the timeout 0).
+   */
   opened(session: bigint): void {
     this.#forgotten = { data: new Map(this.#watches.data), child: new Map(this.#watches.child) }
     this.#watches.data.clear()
@@ -109,7 +112,8 @@ export class SessionObserver {
   }
 
   /**
-   * A member forgets the watches of a closed connection. The client sets them again on its next connection.
+   * Called when the client sets its watches again after a reconnect. That is needed because a coordinator
+   * forgets the watches of a closed connection.
    */
   setAgain(request: Extract<Request, { type: 'setWatches' }>): void {
     const kinds = { data: [...(request.data ?? []), ...(request.exist ?? [])], child: request.child ?? [] }
@@ -122,16 +126,17 @@ export class SessionObserver {
   }
 
   /**
-   * Departs: if a znode was created and deleted again while the client was disconnected, a watch on its
-   * existence does not fire. ZooKeeper behaves the same. The watch counts from this zxid on.
+   * Restarts the watches on these absent znodes at `zxid`, so that no event is expected for earlier changes.
+   * Departs from the watch guarantee: if a znode was created and deleted again while the client was
+   * disconnected, its watch does not fire. ZooKeeper behaves the same.
    */
   stillAbsent(paths: readonly string[], zxid: number): void {
     for (const path of paths) if (this.#watches.data.has(path)) this.#watches.data.set(path, zxid)
   }
 
   /**
-   * Checks that a new connection offers the newest zxid that its session has seen. With a lower one, a member
-   * that lags would accept the session.
+   * Checks that a reconnecting client reports the newest zxid that its session has seen. With a lower one, a
+   * lagging coordinator would accept the session, and the client could read older data than before.
    */
   offered(session: bigint, lastZxidSeen: number): void {
     if (session === 0n || session !== this.#session) return
@@ -174,7 +179,10 @@ export class SessionObserver {
     if (err === 0 && answer.stat !== null) this.#checkStat(sent, answer.stat, zxid)
   }
 
-  /** WatchBeforeRead: no znode that is still watched has changed up to the state of this reply. */
+  /**
+   * Checks the invariant WatchBeforeRead: if a watched znode has changed at or before this reply's zxid, the
+   * watch must have fired before the reply.
+   */
   #checkWatches({ request }: Sent, zxid: number): void {
     for (const kind of ['data', 'child'] as const) {
       for (const [path, setAt] of this.#watches[kind]) {
@@ -240,7 +248,10 @@ interface StatSeen {
 class ObservedConnection {
   readonly #observer: SessionObserver
   readonly #sent: Sent[] = []
-  /** For each unanswered `setWatches`, the paths that it watches as absent. */
+  /**
+   * For each unanswered `setWatches` request, the paths of absent znodes whose creation the client is
+   * watching for.
+   */
   readonly #absent: string[][] = []
   readonly #out = new FrameSplitter()
   readonly #in = new FrameSplitter(64 * 1024 * 1024)
@@ -282,7 +293,8 @@ class ObservedConnection {
       this.#observer.setAgain(decoded.request)
       this.#absent.push((decoded.request.exist ?? []).filter((path) => path !== null))
     }
-    // Pings and setWatches have special xids, and their answers reflect no state.
+    // Do not track pings and `setWatches`, which have negative request ids (xids). Their replies show no
+    // state of the tree.
     const { committed } = this.#observer
     if (decoded.xid >= 0) this.#sent.push({ xid: decoded.xid, request: decoded.request, committed })
   }

@@ -26,7 +26,10 @@ export interface TreeListener {
   onServerExpired(registration: ServerRegistration): void
   /** A server's registration was written by a session with this timeout. */
   onServerRenewed?(server: string, sessionTimeoutMs: number): void
-  /** A server's registration was deleted and created again in one transaction. */
+  /**
+   * Called when a server's registration has moved to a new session: its znode was deleted and created again
+   * in one transaction.
+   */
   onServerMoved?(server: string): void
 }
 
@@ -34,8 +37,8 @@ export interface TreeListener {
 export type WatchKind = 'data' | 'child'
 
 /**
- * The reference tree: each entry is applied here when it is committed. It tells what was true at each zxid,
- * whichever members are up. The members' trees must equal it.
+ * The observer's own copy of the znode tree, to which each entry is applied when it commits. It tells what
+ * was true at each zxid, even while coordinators are down. The tree of each coordinator must equal it.
  */
 export class TreeObserver {
   readonly #view: ClusterView
@@ -46,8 +49,9 @@ export class TreeObserver {
   readonly #changes: Record<WatchKind, Map<string, number[]>> = { data: new Map(), child: new Map() }
 
   /**
-   * For each session: the connection that owns it, the sequence number of that connection's last write, and
-   * the newest connection that has owned it at each member.
+   * For each session, three things. `owner`: the client connection that uses the session now. `order`: the
+   * sequence number of that connection's last write. `newest`: for each coordinator, the newest connection
+   * there that has used the session.
    */
   readonly #owners = new Map<bigint, { owner: Owner; order: number; readonly newest: Map<number, number> }>()
 
@@ -104,7 +108,10 @@ export class TreeObserver {
     for (const registration of gone) this.#listener.onServerExpired(registration)
   }
 
-  /** The registrations that will vanish when this entry ends a session. */
+  /**
+   * The registrations (ephemeral znodes) of data servers that will be deleted because this entry ends their
+   * session.
+   */
   #registrationsEndedBy(entry: LogEntry): ServerRegistration[] {
     if (entry.command === null || decodeFounding(entry.command) !== null) return []
     if (decodeMembership(entry.command) !== null) return []
@@ -119,9 +126,9 @@ export class TreeObserver {
   }
 
   /**
-   * Checks SessionFifo as commands are applied: the writes of a session take effect in the order in which
-   * each connection sent them. Once a session has left a connection, no write of that connection takes
-   * effect, because the session never returns to it or to an older one.
+   * Checks the invariant SessionFifo as commands are applied. The writes that a session sends over one
+   * connection must take effect in the order of sending. Once the session has moved to another connection, no
+   * write from the old one may take effect, because a session never returns to an earlier connection.
    */
   #checkOrder(command: Command, result: ApplyResult, who: string): void {
     const { owner, order } = command
@@ -142,7 +149,7 @@ export class TreeObserver {
 
   #checkOwner(session: bigint, owner: Owner, who: string): void {
     const now = this.#owners.get(session)
-    if (now !== undefined && isSame(now.owner, owner)) return // the same connection has asked twice
+    if (now !== undefined && isSame(now.owner, owner)) return // a duplicate request of the current owner
     const newest = now?.newest ?? new Map<number, number>()
     const before = newest.get(owner.member) ?? -1
     must(

@@ -20,8 +20,9 @@ export interface ServerView {
   /** The time on the process's own clock, which leases use. It keeps running during a pause. */
   nowMs(): number
   /**
-   * Whether this exact entry, or a state that includes it, would survive a power cut now. It also works while
-   * the process is down. If absent, the replica's own `walDurable` is trusted.
+   * Whether this exact log entry (`entry`), or a stored state that includes it (`state`), would survive a
+   * power cut now. It also works while the process is down. If this method is absent, the observer trusts
+   * what the replica believes to be durable (`walDurable`).
    */
   durablyHolds?(chain: ChainId, position: Position): 'entry' | 'state' | null
 }
@@ -35,8 +36,8 @@ export interface ClusterView {
 /** Options that determine which guarantees apply in a run. */
 export interface ObserverOptions {
   /**
-   * A power cut may lose committed entries with `interval` or `memory`. Then what survives becomes the
-   * history. Default: sync.
+   * When servers sync their logs. With `interval` or `memory`, a power cut may lose committed entries, and
+   * the observer then accepts the surviving entries as the history. Default: `sync`.
    */
   readonly durability?: 'sync' | 'interval' | 'memory'
   /**

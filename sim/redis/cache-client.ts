@@ -15,7 +15,10 @@ interface Cached {
   readonly keys: readonly Key[]
   readonly replies: string
   readonly askedUs: number
-  /** The invalidation that the server must send, because the cached replies are stale. */
+  /**
+   * The invalidation message that the server still has to send because these cached replies have become
+   * stale, or null if none is due.
+   */
   debt: Debt | null
 }
 
@@ -25,14 +28,14 @@ const READS_PER_ROUND = 2
 export class CacheClient extends ListeningClient {
   protected readonly rule = 'a cached key that changes is invalidated'
   /**
-   * The server must tell its clients to flush their caches after 3 s without contact. This many pings take
-   * longer.
+   * An invalidation must arrive within this many answered pings. They take longer than 3 s, after which a
+   * server that has lost contact with the cluster must tell its clients to flush their caches.
    */
   protected readonly pingsMax = 11
   #cache: Cached[] = []
   #database = 0
   #isOptIn = false
-  /** The connection whose tracking was confirmed. */
+  /** The connection on which the server has confirmed CLIENT TRACKING, or null if there is none yet. */
   #tracked: RedisConnection | null = null
 
   constructor(context: RedisContext, name: string) {
@@ -83,7 +86,10 @@ export class CacheClient extends ListeningClient {
     this.after(0, () => this.#read(connection, [command]))
   }
 
-  /** Reads with one command, or within MULTI, as the cache of rueidis does. */
+  /**
+   * Reads keys and caches the replies. It sends a single command, or a MULTI transaction as the Go client
+   * rueidis does.
+   */
   #read(connection: RedisConnection, commands: readonly DrawnCommand[]): void {
     const isTransaction = commands.length > 1
     const input = { commands, area: areaOf(this.#database), protocol: 3 } as const

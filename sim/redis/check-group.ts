@@ -9,7 +9,10 @@ export type GroupVerdict =
   | { readonly outcome: 'linearizable' | 'unknown' }
   | { readonly outcome: 'not-linearizable'; readonly details: string }
 
-/** Search limit for one group, in configurations. Nearly all groups need fewer than two hundred. */
+/**
+ * Greatest number of search states that the linearizability checker may visit for one group of keys. Nearly
+ * all groups need fewer than two hundred.
+ */
 const CONFIGURATIONS_MAX = 30_000
 
 /**

@@ -69,7 +69,10 @@ export abstract class RedisClient implements FurtherClient {
     return new Promise((resolve) => this.after(ms, resolve))
   }
 
-  /** Pauses between two rounds. A reconfiguration ends the pause, because most bugs appear during one. */
+  /**
+   * Pauses between two rounds of requests. The pause ends early when a chain is reconfigured, because most
+   * bugs appear during a reconfiguration.
+   */
   protected rest([from, to]: readonly [number, number]): Promise<void> {
     const ms = this.rng.scale(from, to) * (this.context.phase === 'faults' ? 1 : SLOWER_WHEN_HEALED)
     return new Promise((resolve) => {

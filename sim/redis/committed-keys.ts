@@ -4,7 +4,10 @@ import { type Entry, emptyEntry, type Write } from '../../protocol/entry.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'
 import type { ModelKeys } from './model.ts'
 
-/** A committed write of a key that clients see. */
+/**
+ * A committed write of a key that is visible to clients. Writes of the store's internal keys are not
+ * included.
+ */
 export interface KeyChange extends Write {
   readonly atUs: number
   readonly chain: string
@@ -25,7 +28,10 @@ export class CommittedKeys {
     newestFrom: (options) => this.#store.scan(options),
   }
 
-  /** Adds the next entry of a chain. A move of slots changes no key. */
+  /**
+   * Applies the next committed entry of a chain, and returns the changes of keys. An entry that only copies
+   * keys from another chain changes nothing.
+   */
   add(chain: string, { epoch, writes, copied }: Entry, atUs: number): KeyChange[] {
     if (copied !== undefined || writes.length === 0) return []
     this.#store.apply({ ...emptyEntry(epoch, asSeq(++this.#entries)), writes })

@@ -23,11 +23,17 @@ export class RedisContext {
   readonly groups: RedisGroups
   readonly committed = new CommittedKeys()
   readonly isProxy: (server: string) => boolean
-  /** In `healed`, clients no longer time out. In `ending`, they do their final checks. */
+  /**
+   * The phase of the run. In `healed`, the faults are over and clients no longer time out. In `ending`,
+   * clients do their final checks.
+   */
   phase: 'faults' | 'healed' | 'ending' = 'faults'
   /** Names of the commands that were sent. */
   readonly sent = new Set<string>()
-  /** The first commit of each value that a client tracks, or null while the value is not committed. */
+  /**
+   * Written values that a client wants to follow. Each maps to its first commit, or to null while it is not
+   * committed.
+   */
   readonly commits = new Map<string, Commit | null>()
   readonly changeListeners: ((change: KeyChange) => void)[] = []
   /** Functions that are called when a chain has a new epoch or moves slots. */

@@ -28,7 +28,10 @@ export class GroupMachine implements Machine {
   readonly #operations: readonly RedisOperation[]
   readonly #keys: readonly (readonly Key[])[]
   readonly #after: readonly number[]
-  /** The expiry windows, by the expiry time that the model stores with a key. */
+  /**
+   * For each expiry time that the model stores with a key, the interval of the run in which the key may
+   * expire.
+   */
   readonly #windows = new Map<number, ExpiryWindow>()
   readonly #states: (readonly Content[])[] = []
   readonly #numbers = new Map<string, number>()
@@ -42,7 +45,8 @@ export class GroupMachine implements Machine {
     this.#model = model
     this.#operations = operations
     this.#keys = operations.map(keysIn)
-    // A write with an unknown outcome is exempt from the order of its connection.
+    // An operation must take effect after the previous one on its connection. A write with an unknown outcome
+    // is exempt from that.
     this.#after = operations.map(({ connection, outcome }, i) =>
       outcome === 'open'
         ? -1
@@ -77,7 +81,10 @@ export class GroupMachine implements Machine {
     return next.length === 0 ? IMPOSSIBLE : this.#numberOf(next)
   }
 
-  /** Returns the contents that an operation may find, where some of its keys may have expired. */
+  /**
+   * Returns all states of the keys that an operation may find: `content` itself, and its variants in which
+   * some of the keys have expired.
+   */
   #withExpiries(content: Content, { callUs, returnUs }: RedisOperation, keys: readonly Key[]): Content[] {
     let contents = [content]
     for (const key of keys) {
@@ -103,8 +110,8 @@ export class GroupMachine implements Machine {
   }
 
   mayNotice(next: number, open: number): boolean {
-    // A later operation on several keys may observe several open operations. So allow open operations in a
-    // row.
+    // A later multi-key operation may observe several operations with an unknown outcome at once. So allow
+    // several of those in a row.
     if (this.#operations[next]?.outcome === 'open') return true
     return this.#keys[open]?.some((key) => this.#keys[next]?.includes(key)) ?? false
   }
@@ -155,7 +162,10 @@ const textOf = (content: Content): string =>
     ]),
   )
 
-/** Applies changes, and drops the parts of collections that no longer exist. */
+/**
+ * Applies writes to the keys. When a collection (a hash, a set and so on) no longer exists, its elements are
+ * dropped too.
+ */
 function changed(before: Content, writes: readonly Mutation[]): Content {
   if (writes.length === 0) return before
   const content = new Map(before)

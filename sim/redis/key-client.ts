@@ -10,7 +10,10 @@ import { isError, isRefusal, isUncertain, movedTo, NULL, type Reply } from './re
 import { BY_TYPE, COMMON, GENERIC, KEYLESS, OF_CLUSTER, READ_ALL, REFUSED } from './templates.ts'
 
 export interface KeyClientOptions {
-  /** A plain client uses a proxy. A cluster client follows `MOVED`, and also reads at replicas. */
+  /**
+   * A `plain` client talks to a proxy, which serves all keys. A `cluster` client follows Redis Cluster's
+   * `MOVED` redirects, and also reads at replicas.
+   */
   readonly mode: 'plain' | 'cluster'
   readonly database: number
   readonly thinkMs: readonly [number, number]
@@ -22,7 +25,10 @@ const BURST_MAX = 40
 export class KeyClient extends RedisClient {
   readonly #options: KeyClientOptions
   readonly #protocol = this.rng.pick([2, 3] as const)
-  /** The address that `MOVED` has named for each hash tag. */
+  /**
+   * For each hash tag (the `{...}` part of a key), the server address that the last `MOVED` redirect has
+   * named.
+   */
   readonly #masters = new Map<string, string>()
   #home: string | null = null
   #burst = 0
@@ -129,7 +135,8 @@ export class KeyClient extends RedisClient {
     const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
     const commands = this.#drawCommands(group, this.#targetIn(group, connection, side), count)
     if (!this.rng.chance(0.01)) return this.#perform(connection, group, commands)
-    // A discarded transaction is not recorded, so the checker reports any effect of it as a violation.
+    // This transaction will be discarded, so it is not recorded in the history. If it had any effect, the
+    // checker would report that as a violation.
     for (const words of [['multi'], ...commands.map(({ words }) => words)]) connection.send(words)
     return connection.ask(['discard'])
   }
@@ -204,7 +211,8 @@ export class KeyClient extends RedisClient {
     operation.returnUs = this.context.nowUs
     operation.outcome = isRefusal(reply) || (isTransaction && reply === NULL) ? 'refused' : 'done'
     operation.replies = isTransaction && typeof reply !== 'string' ? reply : [reply]
-    // A script that the server did not know has had no effect, but the rest of its transaction has run.
+    // Inside a transaction, a script that the server does not know is refused, while the other commands still
+    // run. Keep only the commands that ran.
     const ran = operation.replies.map((each) => !isRefusal(each))
     if (operation.outcome === 'done' && ran.includes(false)) {
       operation.commands = operation.commands.filter((_, i) => ran[i])

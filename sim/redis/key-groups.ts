@@ -15,22 +15,30 @@ export interface RedisGroup {
 }
 
 /**
- * The keys with which a template is filled in. If there are several hash tags, each key gets a random one.
+ * Selects the keys for a random command: their database and their hash tags. If there are several hash tags,
+ * each key gets a random one.
  */
 export interface Target {
   readonly database: number
   readonly tags: readonly string[]
 }
 
-/** A new group takes over after this many operations, because the checker's work grows fast. */
+/**
+ * A group of keys is replaced by a new one after this many operations, because the cost of the
+ * linearizability check grows fast.
+ */
 const OPERATIONS_MAX = 80
-/** A new group also takes over when this many operations are open, and so may come in any order. */
+/**
+ * A group of keys is also replaced when this many of its operations are unanswered, because the checker would
+ * have to try too many orders of them.
+ */
 const OPEN_MAX = 7
 const NAMES = ['a', 'b', 's', 'n']
 const TYPES = Object.keys(BY_TYPE) as (keyof typeof BY_TYPE)[]
 /**
- * The first code for a time to live (see `TimeToLive`). Codes are whole seconds, far above real times to live
- * but ending before the year 2100.
+ * The model replaces each short time to live with a unique number of seconds, its code (see `TimeToLive`).
+ * Codes start at this value. So they are far above the run's real times to live, but still expire before the
+ * year 2100.
  */
 const FIRST_CODE = 1_000_000
 
@@ -42,7 +50,7 @@ export class RedisGroups {
   readonly #dump: string
   #numbers = 0
 
-  /** @param dump - a payload for RESTORE. */
+  /** @param dump - a serialized value, as DUMP returns it. Clients use it in RESTORE commands. */
   constructor(rng: Rng, dump: string) {
     this.#rng = rng
     this.#dump = dump
@@ -52,7 +60,7 @@ export class RedisGroups {
     return [...this.#current.values()]
   }
 
-  /** Returns the group of this database that takes the next operation. */
+  /** Returns the group of keys that the next operation on this Redis database should use. */
   of(database: number): RedisGroup {
     const group = this.#current.get(database)
     if (group !== undefined && hasRoom(group)) return group

@@ -26,7 +26,8 @@ const PROXY = 'proxy-'
 export function redisExtension(site: SimSite, proxies: boolean): ServerExtension {
   site.process.usesPromises = true
   const programs = new ProgramHost(simRedisPorts(site))
-  // Work takes no virtual time. So each reading of this clock adds some, which makes requests queue.
+  // Simulated work takes no time, so the server would never seem busy. To make requests queue, this stopwatch
+  // jumps ahead by `msPerLook` each time that it is read.
   const msPerLook = site.process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
   let looks = 0
   return {
@@ -64,7 +65,10 @@ function listen(site: SimSite, server: DataServer, programs: ProgramHost, proxie
     })
 }
 
-/** Makes the transport of a proxy's native client. It carries bytes, and finds servers by their names. */
+/**
+ * Creates the transport over which a Redis proxy forwards requests to other servers. It carries bytes, and
+ * finds servers by their names.
+ */
 function proxyTransport(site: SimSite, self: string, events: TransportEvents): Transport {
   const bytesOf = (payload: unknown) =>
     payload instanceof Uint8Array

@@ -1,7 +1,10 @@
 import { RedisClient } from './client.ts'
 import type { RedisConnection } from './connection.ts'
 
-/** A message that the server must send to its client, but has not sent yet. */
+/**
+ * A notification that the server must send to this client but has not sent yet, such as a cache invalidation
+ * or a keyspace event.
+ */
 export interface Debt {
   /** Number of pings that the server has answered since the message became due. */
   pings: number
@@ -17,8 +20,9 @@ export abstract class ListeningClient extends RedisClient {
   /** The rule that is violated if an expected message never arrives. */
   protected abstract readonly rule: string
   /**
-   * After this many answered pings, the server has had enough time to notify its client, or to notice that it
-   * cannot. Pings are used as the clock, because they stop during pauses and cuts.
+   * The deadline for an expected notification, as a number of answered pings. By then the server must have
+   * sent it, or have noticed that it cannot. Pings are counted instead of time, because they stop while the
+   * server is paused or cut off.
    */
   protected abstract readonly pingsMax: number
   #connection: RedisConnection | null = null
@@ -39,7 +43,9 @@ export abstract class ListeningClient extends RedisClient {
     while ((await this.#listen()) > 0);
   }
 
-  /** @returns the number of messages that are still expected. */
+  /**
+   * Runs one round of work on the connection. @returns the number of notifications that are still expected.
+   */
   async #listen(): Promise<number> {
     await this.sleep(PING_MS)
     if (!this.#connection?.isOpen) this.#connection = this.connectionTo(this.anyAddress('any port'))

@@ -30,7 +30,8 @@ export class RedisModel {
   }
 
   /**
-   * Runs commands atomically. @param seq - distinguishes the collections that they create from all others.
+   * Runs commands atomically. @param seq - a unique number, which becomes the id of any collection (such as a
+   * hash or a set) that the commands create.
    */
   run(input: ModelInput, keys: ModelKeys, seq = 1): { replies: Reply[]; writes: readonly Mutation[] } {
     const { commands, area, protocol } = input

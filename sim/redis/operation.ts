@@ -4,7 +4,10 @@ import type { Reply, Words } from './resp.ts'
 /** A command with its keys and values filled in. */
 export interface DrawnCommand {
   readonly words: Words
-  /** The command as the model runs it: scripts replace their hashes, and codes replace the `timesToLive`. */
+  /**
+   * The command as the reference model runs it. A script's hash is replaced by the script's text, and each
+   * time to live by its code (see `TimeToLive`).
+   */
   readonly modelWords: Words
   /** Whether it may change keys. */
   readonly writes: boolean
@@ -14,8 +17,9 @@ export interface DrawnCommand {
 }
 
 /**
- * A time to live that expires during the run. The model's clock is fixed, so the model stores a unique code
- * instead, which identifies the operation that set it.
+ * A time to live that ends during the run. The clock of the reference model stands still, so the model cannot
+ * use the real value. It stores a unique number (`code`) instead, which identifies the operation that set the
+ * time to live.
  */
 export interface TimeToLive {
   readonly ms: number
@@ -29,7 +33,10 @@ export interface RedisOperation {
   /** The prefix of the keys of the selected database. */
   readonly area: string
   readonly protocol: 2 | 3
-  /** Names the connection. The operations of one connection take effect in the order of their calls. */
+  /**
+   * Identifies the client connection. The operations of one connection take effect in the order of their
+   * calls.
+   */
   readonly connection: object
   readonly callUs: number
   returnUs: number

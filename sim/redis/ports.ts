@@ -14,7 +14,10 @@ const FACTS = {
   systemCpuSeconds: 0,
 }
 
-/** The ports of the Redis listener in the current incarnation of a simulated process. */
+/**
+ * Creates the simulated interfaces to the outside ("ports") that the Redis listener uses. They work until the
+ * process crashes.
+ */
 export function simRedisPorts(site: SimSite): RedisPorts {
   const { process } = site
   const incarnation = new SimIncarnation(site)

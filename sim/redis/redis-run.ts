@@ -22,7 +22,10 @@ import { Subscriber } from './subscriber.ts'
 /** Number of the clients that a `RedisRun` adds. */
 export const REDIS_CLIENTS = 11
 const DONE_WITHIN_S = 120
-/** Wall clocks show whole milliseconds, and a server reads its clock once for several requests. */
+/**
+ * Extra tolerance for expiry times. It is needed because wall clocks show whole milliseconds, and a server
+ * reads its clock only once for several requests.
+ */
 const CLOCK_STEP_US = 2_000
 
 /** Draws which servers are proxies: all, none or some of them. */
@@ -83,7 +86,8 @@ export class RedisRun {
   }
 
   /**
-   * Flushes all keys. If a proxy does it, slots move at the same time. No client may use the keys afterwards.
+   * Tests FLUSHALL. If a proxy runs it, slots move between chains at the same time. No client may use the
+   * keys afterwards.
    */
   async flushAll(): Promise<void> {
     const { cluster, servers, isProxy } = this.#context

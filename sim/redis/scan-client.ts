@@ -7,7 +7,10 @@ import type { RedisConnection } from './connection.ts'
 import { PORT } from './listener.ts'
 import { isError, isRefusal, isUncertain, movedTo, type Reply, textsIn, type Words } from './resp.ts'
 
-/** The keys of this database belong to no group, so they may be flushed at any time. */
+/**
+ * The number of a Redis database whose keys are not in any checked history, so they may be flushed at any
+ * time.
+ */
 const BULK = 1
 const BULK_KEYS = 60
 const THINK_MS = [100, 3_000] as const
@@ -73,7 +76,7 @@ export class ScanClient extends RedisClient {
     this.waitsFor = null
   }
 
-  /** Sets or deletes keys all over the slots. */
+  /** Sets or deletes keys that are spread over many hash slots. */
   async #change(address: string, count: number): Promise<void> {
     const change = async (words: Words) => {
       const master = movedTo(await this.#inDatabase(address, 0).ask(words))
@@ -106,7 +109,8 @@ export class ScanClient extends RedisClient {
     const isProxy = this.context.isProxy(connection.server)
     const scope = isProxy ? this.#databaseScope(database) : this.#masterScope(connection.server)
     if (work === 'scan') return this.#scan(connection, scope)
-    // On a master that is not a proxy, this would flush the keys of all groups.
+    // Send FLUSHDB only to proxies. On another server, it would also delete the keys whose histories are
+    // checked.
     if (work === 'flushdb' && !isProxy) return false
     const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
     if (reply === null) return false
@@ -122,7 +126,8 @@ export class ScanClient extends RedisClient {
     const reply = await connection.ask(words)
     if (reply !== null && !isError(reply)) return reply
     this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
-    // A scan at a master is aborted when slots move away from that master.
+    // One error is expected: a server that is not a proxy aborts a scan when some of its slots move to
+    // another server.
     const hasLostSlots = !this.context.isProxy(connection.server) && LOST_SLOTS.test(reply ?? '')
     if (!isUncertain(reply) && !isRefusal(reply) && !hasLostSlots)
       this.fail('a scan can be repeated after an error', this.waitsFor)
@@ -158,7 +163,11 @@ export class ScanClient extends RedisClient {
     }
   }
 
-  /** A master covers the slots that it leads, as long as its map stays the same and they do not move. */
+  /**
+   * Returns the keys that a scan must find at a server that is not a proxy: those of the chains of which it
+   * is the head. Chains with moving slots are left out. If the server's cluster map changes meanwhile, no key
+   * is required.
+   */
   #masterScope(name: string): Scope {
     const mapNow = () => this.context.cluster.server(name).server?.view.map
     const map = mapNow()

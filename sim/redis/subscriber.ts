@@ -22,13 +22,16 @@ interface OwedEvent extends Debt {
 
 export class Subscriber extends ListeningClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
-  /** The server must disconnect its subscribers after 6 s without contact. This many pings take longer. */
+  /**
+   * An expected event must arrive within this many answered pings. They take longer than 6 s, after which a
+   * server that has lost contact with the cluster must disconnect its subscribers.
+   */
   protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
   #subscribed: RedisConnection | null = null
   /**
-   * The slots whose events the server reported at the time of the subscription. It must keep reporting them,
-   * or close the connection.
+   * The hash slots for which the server published keyspace events when this client subscribed. It must keep
+   * publishing them, or close the connection.
    */
   #slots: readonly SlotRange[] = []
   /** The events that are committed but not received yet, by channel, oldest first. */
@@ -65,7 +68,11 @@ export class Subscriber extends ListeningClient {
     return [...this.#owed.values()].flat()
   }
 
-  /** Returns the slots whose events a server reports now. A server that is not a proxy uses its own map. */
+  /**
+   * Returns the hash slots for which a server publishes keyspace events now. A proxy does so for all slots.
+   * Another server does so for the chains of which it is the head or, if there are none, for the chains in
+   * which it serves.
+   */
   #reportedBy(name: string): readonly SlotRange[] {
     if (this.context.isProxy(name)) return [[0, SLOT_COUNT - 1]]
     const chains = this.context.cluster.server(name).server?.view.map.chains ?? []
@@ -76,8 +83,8 @@ export class Subscriber extends ListeningClient {
   }
 
   /**
-   * Expects an event for each change of a string and each deletion. Collections are skipped, because their
-   * events depend on their parts.
+   * Expects a keyspace event for each change of a string and for each deletion. Changes of collections
+   * (hashes, sets and so on) are skipped, because their events depend on which elements changed.
    */
   #onChange({ key, value, expiresAtWallMs, chain, atUs }: KeyChange): void {
     const connection = this.#subscribed

@@ -87,7 +87,7 @@ export const REFUSED = lines(`
   blpop q 0; brpop q 0; blmove q q LEFT LEFT 0; brpoplpush q q 0; blmpop 0 1 q LEFT; bzpopmin q 0
   bzpopmax q 0; bzmpop 0 1 q MIN; function list; fcall f 0; fcall_ro f 0`)
 
-/** Commands that read all of a key, by the type of its group. */
+/** For each Redis type, the command that reads the whole value of a key. */
 export const READ_ALL: Readonly<Record<keyof typeof BY_TYPE, string>> = {
   string: 'get $',
   bits: 'get $',

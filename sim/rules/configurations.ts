@@ -3,8 +3,8 @@ import { type ChainConfig, type Member, rotated, servingMembers } from '../../pr
 import { must } from './violation.ts'
 
 /**
- * Checks two consecutive configurations of a chain in the coordinators' log (ARCHITECTURE §4). `overridden`
- * means that an operator has ordered a reset, which may skip epochs and reseed the chain.
+ * Checks that a chain's configuration `after` may follow `before` (ARCHITECTURE §4). `overridden` means that
+ * an operator has ordered a reset of the chain, which may skip epochs and replace all members.
  */
 export function checkSuccession(before: ChainConfig | null, after: ChainConfig, overridden = false): void {
   const who = after.chain
@@ -20,7 +20,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   }
   must('ServingNeverEmpty', servingMembers(after).length > 0, who, words)
   if (before === null) return
-  // The operator may force the recovery of a chain without slots, which skips epochs.
+  // Epochs normally grow by one. They may jump when the operator forces the recovery of a chain that owns no
+  // slots.
   const isForced = after.slots.length === 0 && after.epoch >= before.epoch + EPOCHS_SKIPPED
   const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
   must('EpochFence', isNext, who, words)
@@ -29,8 +30,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   must('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
   for (const member of servingMembers(after)) {
     const was = sameIncarnation(before, member)
-    // A server is marked as serving only after it has been a member for one epoch, in which it got its
-    // handoff.
+    // A server may serve only if it was already a member in the previous epoch, in which its predecessor
+    // handed it the data. The exception is a lone member that returns after a restart.
     must('HandoffBeforeServing', was !== null || (!servesOn && isReturn(before, after)), who, words)
   }
   const stayed = before.members.filter((member) => sameIncarnation(after, member) !== null)
@@ -43,8 +44,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
 }
 
 /**
- * Detects the only case in which a new incarnation serves without a handoff: a server that served before has
- * restarted, and is the only member.
+ * Whether a server that served before has restarted and is now the only member. This is the only case in
+ * which a restarted server may serve without first receiving the data from a predecessor.
  */
 function isReturn(before: ChainConfig, after: ChainConfig): boolean {
   const served = new Set(servingMembers(before).map(({ server }) => server))

@@ -37,8 +37,8 @@ function checkPair(above: Replica, below: Replica): void {
 }
 
 /**
- * InprocessRequests: the successor's last seq lies between the seqs that the predecessor counts as received
- * and as sent.
+ * Checks the Inprocess Requests Invariant of chain replication. The successor (`below`) holds at least the
+ * entries that its predecessor (`above`) counts as received, and at most those that it has sent.
  */
 function checkInprocess(above: Replica, below: Replica): void {
   const down = above.downstream

@@ -8,7 +8,8 @@ const RULE = {
 }
 
 /**
- * Checks that no part of a collection has leaked: none is both unreachable and not scheduled for deletion.
+ * Checks for leaked storage. Each part of a collection (a hash, a set and so on) is stored under its own key.
+ * It must belong to a collection that still exists, or be scheduled for deletion.
  */
 export function checkParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return

@@ -2,7 +2,10 @@
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
 import { must } from './violation.ts'
 
-/** An entry of some log, and the term of the entry before it. Null: that term is not known. */
+/**
+ * An entry of some member's log, and the term of the entry before it. `previousTerm` is null if that term is
+ * not known.
+ */
 export interface HeldEntry {
   readonly entry: LogEntry
   readonly previousTerm: number | null
@@ -14,14 +17,18 @@ export interface CommittedEntry {
   readonly inTerm: number
 }
 
-/** ElectionSafety: `who` leads this term, so an `earlier` leader of the same term must be the same member. */
+/**
+ * Checks Raft's Election Safety: a term has at most one leader. `who` leads `term` now, and `earlier` is the
+ * leader that was seen in this term before, if any.
+ */
 export function checkOnlyLeader(who: string, term: number, earlier: string | undefined): void {
   must('ElectionSafety', (earlier ?? who) === who, who, () => `${earlier} leads term ${term}, too`)
 }
 
 /**
- * LogMatching by induction: if two logs hold entries of one term at one index, these have the same command,
- * and the entries before them have the same term.
+ * Checks Raft's Log Matching for one index. Two entries with the same index and term must have the same
+ * command, and the entries before them must have the same term. By induction, the two logs are then equal up
+ * to this index.
  */
 export function checkMatching(who: string, { entry, previousTerm }: HeldEntry, other?: HeldEntry): void {
   if (other?.entry.term !== entry.term) return
@@ -36,8 +43,9 @@ export function checkMatching(who: string, { entry, previousTerm }: HeldEntry, o
 }
 
 /**
- * LeaderCompleteness: the leader of a term holds all entries that were committed in earlier terms. It may win
- * its election after a leader of a later term has committed entries, and need not hold those.
+ * Checks Raft's Leader Completeness: the leader of a term holds all entries that were committed in earlier
+ * terms. Entries that were committed in a later term are exempt, because delayed votes can make a member
+ * leader of an outdated term.
  */
 export function checkComplete(
   who: string,
@@ -54,7 +62,10 @@ export function checkComplete(
   )
 }
 
-/** AckAfterDurable: a majority would still hold what `who` commits after a power cut of all members. */
+/**
+ * Checks the invariant AckAfterDurable: when the member `who` commits an entry, a majority has that entry on
+ * disk.
+ */
 export function checkMajority<Voter>(
   who: string,
   { index, term }: LogEntry,

@@ -26,7 +26,7 @@ export interface Core {
 
 interface BareOptions<Store> extends Pick<ReplicaOptions, 'chain' | 'self' | 'limits'> {
   readonly store: Store
-  /** Makes the core of each incarnation. Default: the chain's. */
+  /** Creates the replication protocol's state and step function at each start. Default: chain replication. */
   readonly core?: ((options: ReplicaOptions) => Core) | undefined
 }
 
@@ -35,7 +35,7 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
   readonly log = new ChainLog()
   readonly store: Store
   incarnation = asIncarnation(0)
-  /** Number of flushes of the store that the core waits for. */
+  /** Number of flushes of the store to disk that the replica has requested and still waits for. */
   flushes = 0
   readonly #options: BareOptions<Store>
   #core: Core | null = null
@@ -86,7 +86,10 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
     this.flushes = 0
   }
 
-  /** Runs one iteration with these events. A process that is down does nothing. */
+  /**
+   * Lets the replica handle these events as one iteration of its event loop. A process that is down does
+   * nothing.
+   */
   iterate(events: readonly ReplicaEvent[]): void {
     if (!this.up) return
     this.tellTime()

@@ -8,7 +8,10 @@ export class HeldEntries {
   readonly epochs = new Map<Seq, Epoch>()
   /** The newest seq, or 0 if there is none. */
   last = 0
-  /** The store holds a state that includes every entry up to this seq; 0: none. */
+  /**
+   * The store already includes every entry up to this seq, so the log need not hold them. 0 if the store
+   * includes none.
+   */
   base = 0
 
   add(record: LogRecord): void {
@@ -57,12 +60,15 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
     return held
   }
 
-  /** Whether a record that names a position is still to be synced. */
+  /** Whether the log has an unsynced record other than a hint: an entry, a truncation or a reset. */
   get canSync(): boolean {
     return this.records.slice(this.durablePosition - this.firstPosition + 1).some(positionOf)
   }
 
-  /** Syncs up to the next record that has a position, and the hint records that directly follow it. */
+  /**
+   * Syncs the next entry, truncation or reset, together with the hint records around it. Hints, such as the
+   * commit point, never cause a sync of their own.
+   */
   syncNext(): void {
     const next = (): LogRecord | undefined => this.records[this.durablePosition - this.firstPosition + 1]
     const syncHints = () => {
@@ -75,8 +81,8 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
   }
 
   /**
-   * The core's `durable` event for a sync up to `upTo`. Null if this incarnation has written no record with a
-   * position.
+   * Returns the event that tells the replica that its log is synced up to the record `upTo`. Returns null if
+   * no entry, truncation or reset was written up to there since the last start.
    */
   durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
     for (let at = upTo; at > this.#incarnationStart && at >= this.firstPosition; at--) {

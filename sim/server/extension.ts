@@ -11,7 +11,7 @@ export interface ServerExtension {
   readonly registration: Pick<ServerRegistration, 'redisPort' | 'redisReplicaPort'>
   /** The clock with which the server measures how long its clients' requests take. */
   readonly stopwatchMs: () => number
-  /** Whether this native client is a process of the cluster, as a proxy is. */
+  /** Whether this client is itself a process of the cluster, such as a Redis proxy that forwards requests. */
   isMember(client: string): boolean
   open(server: DataServer): void
 }

@@ -9,14 +9,14 @@ export type StoreWrite = (store: MemoryStore) => void
 export interface StoreBatch {
   readonly number: number
   readonly writes: readonly StoreWrite[]
-  /** The store's `meta` after these writes. */
+  /** The store's metadata, such as its last applied log position, after these writes. */
   readonly meta: StoreMeta
 }
 
 /**
- * A clean store with the crash semantics of `LmdbStore`. A write is visible at once, and reaches the disk
- * later as part of a batch. Batches reach the disk in order. A crash keeps the flushed batches, and any
- * prefix of the rest.
+ * An in-memory store of committed values that behaves in a crash like the real `LmdbStore`. A write is
+ * visible at once, and reaches the disk later as part of a batch. Batches reach the disk in order. A crash
+ * keeps the flushed batches, and any prefix of the rest.
  */
 export class ForgetfulStore extends MemoryStore {
   #flushed = new MemoryStore()

@@ -60,7 +60,8 @@ interface SimDataServerOptions {
   /** The session timeout, or null to use the cluster's setting. */
   readonly sessionTimeoutMs: number | null
   /**
-   * Default: `sync`. With other values a crash may lose committed entries, unless the disk keeps its cache.
+   * When the server syncs its log. Default: `sync`, before each acknowledgement. With other values, a crash
+   * that loses unsynced writes may lose committed entries.
    */
   readonly durability?: Durability
   readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests'> & {
@@ -73,12 +74,18 @@ interface SimDataServerOptions {
   readonly makeHost?: (process: SimProcess) => MakeHost
   /** A store's batch goes to the disk after this time. Default: as in production. */
   readonly batchDelayMs?: number
-  /** True: messages and log records are encoded and decoded. Default: false. */
+  /**
+   * Whether messages and log records are encoded to bytes and decoded again, instead of being passed as
+   * objects. Default: false.
+   */
   readonly codec?: boolean
-  /** True: clients have the cluster's secret. Default: false, each client is a user of its own. */
+  /**
+   * If true, clients count as having the cluster's secret. If false (the default), each client is a separate
+   * ordinary user.
+   */
   readonly trustsClients?: boolean
   readonly hooks?: ServerHooks
-  /** Creates the server's extension, once for each incarnation. */
+  /** Creates the server's extension, such as the Redis listener, at each start of its process. */
   readonly extend?: ((site: SimSite) => ServerExtension) | undefined
 }
 
@@ -94,8 +101,8 @@ interface ServerHooks {
   /** A tail has answered a version query with its commit point in this epoch. */
   onVersionAnswered?(server: SimDataServer, replica: Replica, epoch: number): void
   /**
-   * Called when a version reply is sent for which `onVersionAnswered` has thrown. If absent, the process
-   * crashes.
+   * Called when the server sends a version reply in which `onVersionAnswered` has found a violation. Without
+   * this hook, the violation crashes the process.
    */
   onWrongVersion?(server: SimDataServer, wrong: unknown): void
   /**
@@ -133,8 +140,9 @@ export class SimDataServer {
   #extension: ServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
-   * The violations that the observer has found in version replies, keyed by `askedOf`. There can be several:
-   * a process that was paused answers several version queries in one iteration, perhaps in two epochs.
+   * Violations that the observer has found in version replies that are not sent yet, by query (see
+   * `askedOf`). There can be several: after a pause, a process answers several version queries at once,
+   * perhaps in two epochs.
    */
   readonly #wrongVersions = new Map<string, unknown>()
 
@@ -252,7 +260,7 @@ export class SimDataServer {
     return !receivingSnapshot && applied.seq >= position.seq ? 'state' : null
   }
 
-  // One incarnation.
+  // Building the server at each start of its process.
 
   #begin(): void {
     const { network, process, coordinators, sessionTimeoutMs, settings, makeHost } = this.#options
@@ -370,7 +378,7 @@ export class SimDataServer {
     }
   }
 
-  // Messages.
+  // Handling incoming messages.
 
   #onPayload(server: DataServer, from: string, payload: unknown): void {
     try {
@@ -409,8 +417,9 @@ export class SimDataServer {
   }
 
   /**
-   * Checks a version reply at the moment when the tail decides it. The reply is sent at the end of the
-   * iteration, and in a slow process the lease may have expired long before that.
+   * Checks the reply to a version query at the moment when the tail computes it, not when it is sent. The
+   * reply is sent at the end of the event-loop iteration. In a slow process the tail's lease may have expired
+   * by then, which is not a violation.
    */
   #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
     if (this.#hooks.onVersionAnswered === undefined) return
@@ -424,7 +433,8 @@ export class SimDataServer {
   }
 
   /**
-   * Passes a request to the server. Occasionally an intruder first tries to write with this client's session.
+   * Passes a client's request to the server. Occasionally another user first tries to write with this
+   * client's session, to test that the server refuses that.
    */
   #onRequest(server: DataServer, client: string, message: ClientMessage, cluster?: string): void {
     const guessed = borrowed(this.#guesses, message)

@@ -6,12 +6,15 @@ import type { DurableStore } from '../../server/storage/durable-store.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 import { ForgetfulStore, type StoreBatch, type StoreWrite } from './forgetful-store.ts'
 
-/** A batch is sealed after this time, unless a flush seals it earlier. */
+/**
+ * The store collects writes for this long before it writes them to the disk as one batch. A flush ends the
+ * batch earlier.
+ */
 const BATCH_DELAY_MS = 5_000
 
 /**
- * A clean store on a simulated disk. Batches are written in virtual time, one after the other. The store
- * survives restarts of its process.
+ * A replica's store of committed values, on a simulated disk. Batches are written in virtual time, one after
+ * the other. The store survives restarts of its process.
  */
 export class SimStore extends ForgetfulStore implements DurableStore {
   readonly #disk: SimDisk
@@ -86,7 +89,10 @@ export class SimStore extends ForgetfulStore implements DurableStore {
     for (const { resolve } of told) resolve()
   }
 
-  /** After a failure the promise never settles: the server has left its chains. */
+  /**
+   * Writes all pending batches to the disk. If the disk fails, the promise never settles. Nothing needs it
+   * then, because the server has left its chains.
+   */
   async flush(): Promise<Position> {
     this.#disk.process.kernel.scheduler.promised()
     this.#endBatch()

@@ -16,8 +16,8 @@ import { HeldEntries } from './chain-log.ts'
 const INTERVAL_MS = 100
 
 /**
- * One incarnation of a data server's log on a simulated disk. Positions are those of the `SimLog`, which
- * outlives it.
+ * A data server's write-ahead log on a simulated disk, from one start of its process until the process ends.
+ * The records and their positions belong to a `SimLog`, which survives restarts.
  */
 export class SimWal implements ServerWal, RecordWriter {
   readonly #disk: SimDisk
@@ -28,8 +28,8 @@ export class SimWal implements ServerWal, RecordWriter {
   readonly #onAppend: (chain: ChainId, record: LogRecord) => void
   readonly records: readonly StoredRecord[]
   /**
-   * Position of the newest record that must be written, and of the newest record that has been written. Only
-   * hint records lie between them.
+   * `#wanted` is the position of the newest record that needs a disk write, and `#written` that of the newest
+   * record that has been written. Hint records, such as the commit point, need no write of their own.
    */
   #wanted: number
   #written: number
@@ -41,7 +41,7 @@ export class SimWal implements ServerWal, RecordWriter {
     disk: SimDisk
     log: SimLog<StoredRecord>
     fsync: FsyncPolicy
-    /** True: records are encoded and decoded. */
+    /** Whether records are encoded to bytes and decoded again, instead of being kept as objects. */
     codec: boolean
     events: WalEvents
     onAppend: (chain: ChainId, record: LogRecord) => void

@@ -10,19 +10,23 @@ import type { Rng } from '../kernel/rng.ts'
 const EVERYTHING = [{ role: 'write', prefix: asKey('') }] as const
 
 /**
- * The intruder has the same write permissions as all other users, so only the session check can refuse it.
+ * The user who tries to write with other clients' sessions. It has the same write permissions as they have,
+ * so only the check of the session's owner can refuse it.
  */
 export const INTRUDER = 'mallory'
 
 export const userNamed = (name: string): Principal => ({ name, member: false, grants: EVERYTHING })
 
 /**
- * Share of the writes that the intruder precedes with its own write, with the same session and request
+ * Share of the writes that are attacked: another user first sends a write with the same session and request
  * number.
  */
 const GUESSED = 0.02
 
-/** @returns the intruder's request, or null if it does not attack this message. */
+/**
+ * Sometimes forges a write that uses the session of `message`, for another user to send. @returns the forged
+ * write, or null.
+ */
 export function borrowed(rng: Rng, message: ClientMessage): ClientMessage | null {
   if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
   if (!rng.chance(GUESSED)) return null

@@ -20,7 +20,7 @@ export interface SeedReport {
   readonly redis: SimulationResult['redis']
   readonly faultsDone: number
   readonly undecided: number
-  /** The plan of a run that failed. */
+  /** The fault plan if the run failed, or null if it passed. */
   readonly plan: FaultPlan | null
   readonly wallMs: number
 }

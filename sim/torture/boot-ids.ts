@@ -1,8 +1,10 @@
 /**
- * Gives each process its own boot id, so that a simulated power cut can change it. LMDB uses the boot id to
- * tell a process crash, after which it trusts its newest commit, from a machine crash, after which it trusts
- * only flushed data. Each process runs in its own mount namespace. There it sees only its own disk, because
- * it would otherwise keep the other disks mounted.
+ * Gives each process its own Linux boot id, so that a simulated power cut can change it. The storage engine
+ * LMDB needs that. If the boot id is unchanged after a crash, it trusts its newest commit. If the id has
+ * changed, it trusts only flushed data.
+ *
+ * Each process runs in its own mount namespace for this. The disks of the other processes are unmounted
+ * there, because the namespace would otherwise keep them mounted during their power cuts.
  */
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'

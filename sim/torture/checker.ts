@@ -6,7 +6,10 @@ import type { HistoryEvent } from '../checker/operations.ts'
 import { allOf, type Verdict } from '../checker/verdict.ts'
 import { operationsOf } from '../client/history.ts'
 
-/** Search limit for one group. If it is reached, the result is `unknown`. */
+/**
+ * Greatest number of search states that the linearizability checker may visit for one group of keys. If it is
+ * reached, the result is `unknown`.
+ */
 const CONFIGURATIONS_MAX = 5_000_000
 const GROUP_SECONDS_MAX = 20
 

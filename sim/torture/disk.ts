@@ -25,20 +25,26 @@ import { systemCommand } from './system-command.ts'
 /** The file is sparse: it takes only the space that is written to. */
 const DISK_BYTES = 1024 ** 3
 const BALLAST = 'lost+found/ballast'
-/** EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH works like a power cut. */
+/**
+ * A Perl script that stops a file system as a power cut would. It calls the ioctl EXT4_IOC_SHUTDOWN with
+ * EXT4_GOING_FLAGS_NOLOGFLUSH, so nothing more is written.
+ */
 const SHUT_DOWN =
   'my $f = pack("L", 2); open(F, "<", $ARGV[0]) or die "$!\\n"; ioctl(F, 0x8004587d, $f) or die "$!\\n"'
 
 /** The number of the `sync_file_range` system call, by CPU architecture. */
 const SYNC_FILE_RANGE: Readonly<Record<string, number>> = { x64: 277, arm64: 84 }
 const RANGE_BYTES = 16 * 1024
-/** Only this many ranges at the beginning of each file may be written back before a power cut. */
+/**
+ * Before a power cut, random blocks of unsynced data are written to the disk. They are chosen among the first
+ * `RANGES_MAX` blocks of each file.
+ */
 const RANGES_MAX = 256
 const WRITE_RANGES = `my $call = shift @ARGV;
 while (@ARGV) { my ($file, $at) = splice(@ARGV, 0, 2); open(F, "<", $file) or next; syscall($call, fileno(F), int($at), ${RANGE_BYTES}, 7); close(F) }`
 /**
- * Our probe file is in `lost+found`, which every new file system has. The rest of the disk belongs to the
- * process.
+ * A file that we write to test the disk and to force a journal commit. It is in `lost+found`, so that it does
+ * not disturb the process that uses the disk.
  */
 const PROBE = 'lost+found/probe'
 const REMOUNTS_MAX = 40
@@ -62,7 +68,11 @@ export class Disk {
     this.#image = image
   }
 
-  /** @throws this machine does not allow it. The message has the reason. */
+  /**
+   * Creates a file system in the file `image`, and mounts it at `path`.
+   *
+   * @throws if this machine does not allow that. The message has the reason.
+   */
   static async open(path: string, image: string, bytes = DISK_BYTES): Promise<Disk> {
     if (process.platform !== 'linux') throw new Error('loop devices are Linux')
     if (process.getuid?.() !== 0) throw new Error('only root may mount')
@@ -80,7 +90,7 @@ export class Disk {
     await systemCommand('mount', ['-o', 'loop', this.#image, this.path])
   }
 
-  /** Fills all free blocks of the disk with a ballast file. */
+  /** Makes the disk full, by writing a filler file that takes all free blocks. */
   async fill(): Promise<void> {
     const ballast = join(this.path, BALLAST)
     const { bavail, bsize } = statfsSync(this.path)
@@ -98,10 +108,13 @@ export class Disk {
     }
   }
 
-  /** Deletes the ballast file durably, so that a power cut right afterwards does not bring it back. */
+  /**
+   * Frees the space that `fill` took. The deletion is synced, so that a power cut right afterwards does not
+   * bring the filler file back.
+   */
   free(): void {
     rmSync(join(this.path, BALLAST), { force: true })
-    syncFile(join(this.path, PROBE)) // commits the journal
+    syncFile(join(this.path, PROBE)) // forces ext4 to sync the deletion too
   }
 
   /**
@@ -116,7 +129,8 @@ export class Disk {
     for (let tries = 0; ; tries++) {
       await this.#mount()
       if (this.#isWell() || tries >= REMOUNTS_MAX) return
-      // A process that is just being started elsewhere still holds the old disk for some milliseconds.
+      // The mount has returned the old file system, which is shut down. Another process that is just starting
+      // can keep it in use for some milliseconds. So unmount and try again.
       await systemCommand('umount', [this.path])
       await sleep(50)
     }
@@ -144,7 +158,7 @@ export class Disk {
         if (rng.chance(share)) ranges.push(path, String(block * RANGE_BYTES))
     }
     await systemCommand('perl', ['-e', WRITE_RANGES, String(number), ...ranges])
-    // Commits the journal, with the names and lengths of all files
+    // Half of the time, force a commit of ext4's journal, so that the names and lengths of all files survive.
     if (rng.chance(0.5)) syncFile(join(this.path, PROBE))
   }
 

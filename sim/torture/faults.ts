@@ -1,4 +1,4 @@
-/** Kinds of faults in a torture. */
+/** The kinds of faults that the torture test injects into a cluster of real processes. */
 
 /**
  * The kinds of faults:
@@ -32,9 +32,9 @@ export type Target =
   | { readonly type: 'all-servers' }
   | { readonly type: 'all-coordinators' }
   | { readonly type: 'everything' }
-  /** All chains, with the number of members that each should get. */
+  /** The fault changes the number of members of all chains to `replicas`. */
   | { readonly type: 'chains'; readonly replicas: number }
-  /** The cluster, with the number of chains that it should get. */
+  /** The fault changes the number of chains to `chains`. */
   | { readonly type: 'cluster'; readonly chains: number }
   | { readonly type: 'slots' | 'members' | 'manager' }
 
@@ -52,7 +52,10 @@ export interface PlannedFault {
   readonly atMs: number
   readonly lastsMs: number
   readonly target: Target
-  /** The cut of a partition; null for other faults. */
+  /**
+   * For a partition, the processes from which the victim is cut off, and the direction. Null for other
+   * faults.
+   */
   readonly cut: { readonly side: Side; readonly way: Way } | null
 }
 

@@ -12,7 +12,10 @@ export interface Counts {
 export interface FaultFigures extends Counts {
   readonly kind: FaultKind | 'all'
   readonly count: number
-  /** The longest time during such a fault in which no client's read (or write, below) was answered. */
+  /**
+   * The longest time during a fault of this kind in which no read was answered. The next field is the same
+   * for writes.
+   */
   readonly readStallMs: number
   readonly writeStallMs: number
 }

@@ -15,7 +15,7 @@ export function writeHistory(
   writeFileSync(file, `${[header, ...events].map((line) => JSON.stringify(line)).join('\n')}\n`)
 }
 
-/** The events of these operations. */
+/** Returns the calls and answers in the history that belong to these operations. */
 export function eventsOf(
   events: readonly HistoryEvent[],
   operations: readonly Operation[],

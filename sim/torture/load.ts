@@ -16,13 +16,13 @@ import { RedisWitness } from './redis-witness.ts'
 /** Longest pause between two operations of one client. */
 const PAUSE_MS = 8
 /**
- * The recorded operations stay in memory until they are checked. So in a run that is longer than this,
- * clients pause longer.
+ * In a run that is longer than this, clients pause longer between operations. That limits the memory, because
+ * all recorded operations are kept until they are checked.
  */
 const FULL_RATE_MS = 5 * 60_000
 /**
- * Echo reads, in which another client reads a key that is just being written: their share of the writes, and
- * their delay.
+ * An echo is a read, by another client, of a key that is just being written. `share`: the share of writes
+ * that get one. `afterMs`: the range of its delay.
  */
 const ECHOES = { share: 0.3, afterMs: [0, 5] } as const
 /** Share of the operations that use a boundary value for a time or a number. */
@@ -30,7 +30,10 @@ const EDGE_SHARE = 0.05
 /** Time to wait for pending operations. It is longer than any operation's timeout. */
 const ENDED_WITHIN_MS = 20_000
 const READ_WITHIN_MS = 60_000
-/** A server that fails to answer this many reads is assumed not to be a member. */
+/**
+ * A server that fails to answer this many reads of a key group is assumed not to be a member of that group's
+ * chain.
+ */
 const UNANSWERED_MAX = 5
 
 interface LoadOptions {
@@ -50,8 +53,8 @@ export class Load {
   readonly #witnesses: (PinnedReader | RedisWitness)[] = []
 
   /**
-   * Starts the clients. Half of them have sessions. There is also one pinned reader for each server, and two
-   * Redis clients if ioredis is installed.
+   * Starts the clients. Half of them write with sessions. There is also one reader for each server that reads
+   * only from that server, and two Redis clients if ioredis is installed.
    */
   static async start(cluster: LocalCluster, options: LoadOptions): Promise<Load> {
     const load = new Load(cluster, options)
@@ -162,8 +165,9 @@ export class Load {
 }
 
 /**
- * Adapts the engine of a real client to the simulator's workload. The engine reports an answer in the middle
- * of a step. The workload receives it after that step, because it may start the next operation at once.
+ * Lets the simulator's workload drive a real client. The client's engine reports an answer while it is still
+ * handling an event. The answer is passed on only afterwards, because the workload may start the next
+ * operation at once.
  */
 const clientOver = (engine: Engine, name: string): WorkloadClient => ({
   process: { name, alive: true, incarnation: 1, timers: nodeTimers, note: () => {}, onCrash: () => {} },

@@ -22,7 +22,7 @@ interface NemesisOptions {
   readonly testbed: Pick<Testbed, 'network' | 'disks' | 'bootIds'>
   readonly operator: LocalOperator
   readonly rng: Rng
-  /** The recorder's clock. */
+  /** Returns the time on the clock with which the history of operations is recorded. */
   readonly timeUs: () => number
   readonly say: (text: string) => void
 }
@@ -256,7 +256,11 @@ export class Nemesis {
     }
   }
 
-  /** Does not wait for the order to complete, because the next fault may delay it. */
+  /**
+   * Injects an operator's order, such as a slot move, as a fault. It does not wait for the order to complete,
+   * because the next fault may delay it. The returned function waits for the order, and then undoes it with
+   * `takeBack`.
+   */
   async #order(order: Promise<unknown>, takeBack: Heal = async () => {}): Promise<Heal> {
     order.catch(() => {}) // the error is reported when the fault is healed
     return () => order.then(takeBack)

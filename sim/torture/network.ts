@@ -32,8 +32,10 @@ export class Network {
   }
 
   /**
-   * @param names - names of the processes. This process itself is `clients`.
-   * @throws this machine does not allow it. The message has the reason.
+   * Creates a network namespace for each process, and the router between them.
+   *
+   * @param names - names of the processes. The calling process has the name `clients`.
+   * @throws if this machine does not allow that. The message has the reason.
    */
   static async open(names: readonly string[]): Promise<Network> {
     if (process.platform !== 'linux') throw new Error('network namespaces are Linux')
@@ -111,8 +113,9 @@ export class Network {
   }
 
   /**
-   * Programs are started with `nsenter`. `ip netns exec` would also create a mount namespace, which would
-   * keep every disk mounted.
+   * Returns the address of a process, and the command that starts it in its network namespace. The command is
+   * `nsenter`, because `ip netns exec` would also create a mount namespace, which would keep every disk
+   * mounted during a power cut.
    */
   site(name: string): LocalSite {
     const launcher = ['nsenter', `--net=${NAMESPACES}/${this.#namespace(name)}`]

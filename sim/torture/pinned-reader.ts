@@ -1,7 +1,7 @@
 /**
- * A client that reads from one fixed server, without retries, even after that replica was dropped, cut off or
- * paused for a long time. The real client would switch to another server, so this one finds stale reads
- * first.
+ * A client that always reads from the same server, without retries. It continues even after that server was
+ * removed from its chain, cut off or paused. The real client would switch to another server then, so this one
+ * is more likely to catch a stale read.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -68,7 +68,7 @@ export class PinnedReader {
 
   start(): void {
     this.#ended = this.#work()
-    this.#ended.catch(() => {}) // `stop` reports the error
+    this.#ended.catch(() => {}) // ignore the error here, because `stop` reports it
   }
 
   async stop(): Promise<void> {

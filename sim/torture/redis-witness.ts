@@ -18,7 +18,7 @@ export class RedisWitness {
   readonly #ended: Promise<void>
   #stopped = false
 
-  /** Starts a witness, which begins to work at once. @throws ioredis is not installed. */
+  /** Starts a Redis client, which begins to work at once. @throws if the package ioredis is not installed. */
   static async start(
     cluster: LocalCluster,
     name: string,
@@ -45,7 +45,7 @@ export class RedisWitness {
     this.#name = name
     this.#options = options
     this.#redis = redis
-    this.#redis.on('error', () => {}) // the failed operations report the error
+    this.#redis.on('error', () => {}) // ignored, because the affected operations fail too
     this.#ended = this.#work()
   }
 

@@ -58,7 +58,10 @@ function draw(kind: FaultKind, atMs: number, options: ScheduleOptions): PlannedF
 const drawMany = (rng: Rng): Target =>
   rng.pick<Target>([{ type: 'all-servers' }, { type: 'all-coordinators' }, { type: 'everything' }])
 
-/** The targets of an operator's orders. */
+/**
+ * For the faults that are an operator's orders, such as a change of the number of chains: how to draw their
+ * target.
+ */
 const ORDERS: Partial<Record<FaultKind, (options: ScheduleOptions) => Target>> = {
   scale: ({ rng, servers }) => ({ type: 'chains', replicas: rng.between(1, servers) }),
   chains: ({ rng, chains }) => ({ type: 'cluster', chains: 1 + rng.below(chains + 2) }),

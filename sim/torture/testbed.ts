@@ -80,7 +80,10 @@ async function openDisks({ directory, names }: TestbedOptions) {
   return { disks, bootIds }
 }
 
-/** Tries everything that a disk must be able to do. @throws this machine does not allow it. */
+/**
+ * Creates one trial disk, and tries the operations that disk faults need. @throws if this machine does not
+ * allow them.
+ */
 async function tryOneDisk(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-disk-'))
   try {

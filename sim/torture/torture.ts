@@ -70,7 +70,7 @@ export interface TortureResult {
   readonly out: string | null
 }
 
-/** The request cannot be carried out on this machine. */
+/** Thrown if this machine cannot run the torture test with the requested options. */
 export class TortureRefusal extends Error {
   constructor(message: string) {
     super(message)
@@ -82,7 +82,7 @@ const SESSION_TIMEOUT_MS = 2000
 const REPLICATION_MAX = 3
 const WHOLE_TIMEOUT_MS = 90_000
 const PROGRESS_MS = 500
-/** Time between the last healing and the last operation. */
+/** How long the clients keep working after the last fault has ended. */
 const AFTERMATH_MS = 1500
 
 export async function torture(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
@@ -102,7 +102,7 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
       faults: options.faults ?? FAULT_KINDS,
       transport: options.transport,
     })
-    process.on('exit', remove) // this runs after the disks' own handler has unmounted them
+    process.on('exit', remove) // registered last, so the disks are unmounted before it runs
     talk.signal.throwIfAborted()
     const faults = allowedFaults(options, testbed, talk)
     const missing = missingPackage('ioredis')

@@ -10,8 +10,8 @@ const LABEL_MAX = 48
 const GAP = 12
 
 /**
- * Keeps the culprits (the operations that cause the failure), and the operations nearest in time to the last
- * of them. Without culprits, it keeps the end of the order that was found.
+ * Selects the operations to display: those that cause the failure, and those nearest in time to the last of
+ * them. If none is marked as a cause, it selects the end of the order that the checker found.
  */
 export function excerptOf(steps: readonly Step[]): readonly Step[] {
   const focus =

@@ -5,7 +5,7 @@ export interface ChartOperation {
   readonly client: string
   readonly text: string
   readonly from: number
-  /** Null: no answer came. */
+  /** The time of the answer, or null if no answer came. */
   readonly to: number | null
 }
 
@@ -19,7 +19,10 @@ interface Chart {
   readonly width?: number
 }
 
-/** Makes an element. The guide passes Preact's `h`, and the checker's page a function that writes HTML. */
+/**
+ * A function that creates an HTML or SVG element. The teaching page passes Preact's `h`, and the checker's
+ * report a function that returns markup.
+ */
 type MakeElement<Node> = (
   tag: string,
   attributes: Record<string, string | number>,

@@ -40,8 +40,9 @@ th, td { padding: 0 1.5em 0 0; text-align: left; vertical-align: top }
 `
 
 /**
- * Draws the parts that led to the verdict. A part that failed shows its smallest failing history, and then
- * the operations of its whole history around the failure.
+ * Renders the checker's verdict as a page, with charts for the parts of the history (such as single keys)
+ * that decided it. A part that failed is shown twice: shrunk to the fewest operations that still fail, and as
+ * the original operations around the failure.
  *
  * @returns the whole text of an HTML file.
  *

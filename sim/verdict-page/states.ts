@@ -5,7 +5,10 @@ import type { Cell } from '../checker/models/cell.ts'
 import { keysOf, stepKeyValue } from '../checker/models/key-value-step.ts'
 import type { ModelName, Operation } from '../checker/operations.ts'
 
-/** The state of each key that has been used so far. A register is the key ''. */
+/**
+ * The value and version of each key that has been used so far. A history of a single register uses the key
+ * ''.
+ */
 export type FollowedState = Map<string, Cell>
 
 /** Whether the states of this model can be replayed. */
@@ -19,8 +22,8 @@ export const canFollow = (model: ModelName): boolean => model !== 'znodes'
 export function follow(state: FollowedState, operation: Operation): string | null {
   const { input, output } = keyValueOf(operation)
   const { shows } = factsOf(operation)
-  // In some formats an unused key holds '', in others nothing. Accept both: the checker has already checked
-  // that.
+  // In some history formats a key starts with the value '', and in others it starts absent. Accept both here,
+  // because the checker has already verified the initial value.
   const isEmpty = (key: string) => shows.some((shown) => shown.key === key && shown.value === '')
   const untouched = (key: string): Cell => ({ value: isEmpty(key) ? '' : null, version: 0, isExact: false })
   const before = new Map(keysOf(input).map((key) => [key, state.get(key) ?? untouched(key)]))

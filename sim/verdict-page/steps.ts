@@ -17,9 +17,9 @@ const SEARCHED_OPERATIONS_MAX = 24
 const SEARCHED_CONFIGURATIONS_MAX = 20_000
 
 /**
- * Explains all operations of a part, and marks its smallest failing history if it has one. The verdict's
- * order would mislead here: the search stops as soon as it foresees a failure, which can be long before the
- * failure.
+ * Explains all operations of one part of a history, and marks the smallest subset that fails, if there is
+ * one. The order in the verdict would mislead here, because the search stops as soon as a failure is certain,
+ * which can be long before the wrong answer.
  */
 export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
@@ -39,7 +39,10 @@ export function smallestSteps(model: ModelName, smallest: readonly Operation[]):
   return orderedSteps(model, again, extended(smallest, again.longestPrefix))
 }
 
-/** Continues an order while some operation fits, so that it ends at the answer that is wrong. */
+/**
+ * Appends operations to a valid order as long as one fits, so that the order ends just before the wrong
+ * answer.
+ */
 function extended(operations: readonly Operation[], order: readonly number[]): readonly number[] {
   const state: FollowedState = new Map()
   for (const id of order) for (const one of operations) if (one.id === id) follow(state, one)
@@ -93,7 +96,10 @@ function candidates(rest: readonly Operation[]): Operation[] {
   return rest.filter((operation) => operation.return !== Infinity && operation.call <= firstEnd)
 }
 
-/** Finds what stops the order, with the reasons. It prefers answers that contradict the state. */
+/**
+ * Finds the operations that prevent the order from continuing, each with the reason. It prefers operations
+ * whose answer contradicts the current state.
+ */
 function obstacles(rest: readonly Operation[], state: FollowedState | null): Map<Operation, string> {
   const next = candidates(rest)
   const contradicting = next.flatMap((operation) => {

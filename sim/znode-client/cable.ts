@@ -1,8 +1,8 @@
 import type { Link, LinkEvents, SessionPlatform } from '../../client/coordinator/platform.ts'
 
 /**
- * A client's network cable. Pulling it briefly makes the client reconnect to the next member. It can also
- * stay unplugged for a while.
+ * Simulates a ZooKeeper client's network cable. Pulling it briefly makes the client reconnect to the next
+ * coordinator. It can also stay unplugged for a while.
  */
 export class Cable {
   #present: { readonly link: Link; readonly events: LinkEvents } | null = null
@@ -31,7 +31,7 @@ export class Cable {
     present?.events.onClose('the client moves on')
   }
 
-  /** Cuts the client off from all members from now on. */
+  /** Cuts the client off from all coordinators from now on. */
   silence(): void {
     this.#silent = true
     this.move()

@@ -49,7 +49,7 @@ export function drawChecked(
   return sync()
 }
 
-/** A sync, which makes the member catch up before the next read. */
+/** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
 export const sync = (): CheckedOperation => ({
   input: { f: 'sync' },
   call: (client) => client.sync('/').then(() => DONE),
@@ -75,7 +75,10 @@ const set = (path: string, data: string, version: number): CheckedOperation => (
   call: (client) => client.setData(path, data, version).then((stat) => ({ ...DONE, version: stat.version })),
 })
 
-/** A multi that checks the version and then sets the data. The model sees it as one conditional set. */
+/**
+ * A ZooKeeper transaction (`multi`) that checks a znode's version and then sets its data. The checker sees it
+ * as one conditional set.
+ */
 const checkedSet = (path: string, data: string, version: number): CheckedOperation => ({
   input: { f: 'set', path, data, version },
   call: (client) =>

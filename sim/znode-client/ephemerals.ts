@@ -5,9 +5,9 @@ import type { ZnodeSession } from './znode-session.ts'
 const ROOT = '/ephemerals'
 
 /**
- * Checks ephemeral znodes as clients see them (EphemeralOwner). They exist during their session. After its
- * client has learned that the session has ended, no client finds them. All clients of a run share this
- * object.
+ * Checks the invariant EphemeralOwner from the clients' side. An ephemeral znode must exist while its session
+ * lasts. Once its client has learned that the session has ended, no client may find the znode. All clients of
+ * a run share this object.
  */
 export class Ephemerals {
   /** Sessions that their clients know to have ended. */
@@ -37,7 +37,10 @@ export class Ephemerals {
     )
   }
 
-  /** Checks all ephemerals in a state that is not older than this call. */
+  /**
+   * Checks that no ephemeral znode belongs to a session that is known to have ended. It syncs first, so that
+   * it does not read a stale tree.
+   */
   async look(session: ZnodeSession): Promise<void> {
     const over = new Set(this.#ended)
     const [synced, listed] = await Promise.all([

@@ -4,24 +4,31 @@ import type { Rng } from '../kernel/rng.ts'
 import { Violation } from '../rules/violation.ts'
 import type { ZnodeSession } from './znode-session.ts'
 
-/** The parent of the configuration, and the znode whose presence says that the configuration is complete. */
+/**
+ * The znodes of ZooKeeper's "ready znode" recipe: the parent of all configuration values, and the znode that
+ * exists only while those values are complete.
+ */
 const ROOT = '/config'
 const READY = `${ROOT}/ready`
 const ZNODES = 3
-/** Pause of a reader between two values. */
+/** How long a reader of the configuration pauses between reading two of its znodes. */
 const BETWEEN_MS = 30
 const TEXT = new TextDecoder()
 
 /** Counts the outcomes of all reads of the configuration in a run. */
 export interface ReadyCounts {
-  /** The watch had not fired when the last value came, so the values were used. */
+  /**
+   * Reads of the configuration whose values were used, because the watch on `ready` had not fired when the
+   * last value arrived.
+   */
   used: number
   /**
-   * The watch had fired, so the values were discarded. `torn` counts those that mixed several generations.
+   * Reads of the configuration whose values were discarded, because the watch on `ready` had fired. `torn`
+   * counts those that really mixed old and new values.
    */
   warned: number
   torn: number
-  /** No configuration was ready, or the connection broke. */
+  /** Reads without a result, because `ready` did not exist or the connection broke. */
   nothing: number
 }
 
@@ -44,7 +51,7 @@ export class ReadyWriter {
     this.#directory = `${ROOT}/${session.name}`
   }
 
-  /** Writes the next generation, with all requests at once or in one transaction. */
+  /** Writes the next version of the configuration, either as pipelined requests or in one transaction. */
   async write(rng: Rng): Promise<void> {
     if (!this.#laidOut) await this.#layOut()
     if (!this.#laidOut) return

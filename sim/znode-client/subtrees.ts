@@ -29,8 +29,8 @@ export class Subtree {
   }
 
   pick(rng: Rng): string {
-    // While the root is missing, all requests for its children fail in the same way. So prefer the root
-    // itself.
+    // While the subtree's root does not exist, all requests for its children fail in the same way, which
+    // tests little. So choose the root itself more often.
     if (!this.#versions.has(this.root) && rng.chance(0.5)) return this.root
     return rng.pick([...this.#fixed, ...this.#fixed, ...this.#sequential])
   }

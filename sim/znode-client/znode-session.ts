@@ -11,7 +11,7 @@ interface ZnodeSessionOptions {
   readonly servers: readonly string[]
   readonly sessionTimeoutMs: number
   readonly renewExpired: boolean
-  /** One observer for each incarnation of a client. */
+  /** Checks the session guarantees of this client. A client that restarts gets a new observer. */
   readonly observer: SessionObserver
   /**
    * Called when the client learns that this session has ended, which means that its ephemerals are deleted.
@@ -19,7 +19,7 @@ interface ZnodeSessionOptions {
   readonly onEnded: (session: bigint) => void
 }
 
-/** The result of a request, and its xid. */
+/** The result of a request, and its xid (ZooKeeper's request id). */
 export interface Asked<Result> {
   readonly xid: number
   readonly result: Promise<Result>
@@ -64,12 +64,15 @@ export class ZnodeSession {
     return this.#closed
   }
 
-  /** Name of the client in a history: each session has another one. */
+  /** The client's name in the recorded history. It changes with each new session. */
   get process(): string {
     return `${this.name}/${this.#sessions}`
   }
 
-  /** `call` must send exactly one request, because replies are matched with requests by counting. */
+  /**
+   * Sends a request, and returns its result with its request id (xid). `call` must send exactly one request,
+   * because the id is found by counting the calls.
+   */
   ask<Result>(call: (client: CoordinatorClient) => Promise<Result>): Asked<Result> {
     return { xid: ++this.#xid, result: call(this.#client) }
   }
@@ -93,14 +96,14 @@ export class ZnodeSession {
     return new Promise((resolve) => this.incarnation.timers.after(ms, () => resolve()))
   }
 
-  /** Closes the session gracefully if a member is reachable. Pending requests may never be answered. */
+  /** Closes the session gracefully if a coordinator is reachable. Pending requests may never be answered. */
   close(): Promise<void> {
     this.#closed = true
     const id = this.#id
     const { xid, result } = this.ask((client) => client.close())
     return result.then(() => {
-      // The member refuses the close if the session has meanwhile moved to another connection. The session
-      // then expires by its timeout.
+      // Report the session as ended only if the close succeeded. The coordinator refuses the close if the
+      // session has meanwhile moved to another connection. The session then lasts until its timeout.
       if (this.observer.takeReply(xid)?.err === 0) this.#options.onEnded(id)
     })
   }

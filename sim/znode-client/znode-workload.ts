@@ -36,14 +36,20 @@ interface ZnodeWorkloadOptions extends SimSite {
   readonly sessionTimeoutMs: number
   /** Range of the pause between two actions of a client. */
   readonly thinkMs: readonly [number, number]
-  /** True: this client writes the configuration that the others read. */
+  /**
+   * Whether this client is the writer in ZooKeeper's "ready znode" recipe (see ready-file.ts). The other
+   * clients read what it writes.
+   */
   readonly writesConfiguration: boolean
   readonly observe: (name: string) => SessionObserver
 }
 
 const BURST_MAX = 6
 const READER_SHARE = 0.4
-/** Range of the time for which a client may be silent, as a multiple of its session timeout. */
+/**
+ * Range of the time for which a client may be cut off from all coordinators, as a multiple of its session
+ * timeout.
+ */
 const SILENCE = [0.5, 2] as const
 
 /**
@@ -57,8 +63,8 @@ export class ZnodeWorkload {
   #session: ZnodeSession | null = null
   #writer: ReadyWriter | null = null
   /**
-   * If true, the client rarely writes. Its reads then do not queue behind a write that an isolated leader
-   * cannot commit.
+   * If true, the client rarely writes. This lets it test for stale reads at an isolated leader: a write would
+   * block there, and the client's later reads would wait behind it.
    */
   #isReader = false
   #finishing = false
@@ -85,7 +91,7 @@ export class ZnodeWorkload {
     })
   }
 
-  /** Starts no new actions, and reconnects the client if it is silent. */
+  /** Starts no new actions, and reconnects the client if it is cut off. */
   finish(): void {
     this.#finishing = true
     this.#session?.cable.speak()
@@ -104,8 +110,8 @@ export class ZnodeWorkload {
   }
 
   /**
-   * The final check: does an up-to-date read with the current session, and retries until it succeeds. A lost
-   * session has been replaced by then.
+   * Checks at the end of a run that the client still works: it retries an up-to-date read until one succeeds.
+   * If its session has expired, it has opened a new one by then.
    */
   readAtLast(done: () => void): void {
     const { process } = this.#options
@@ -219,7 +225,7 @@ export class ZnodeWorkload {
     return readConfiguration(session, this.#rng, this.#options.run.readings)
   }
 
-  /** Reconnects to another member, perhaps with requests in flight. */
+  /** Reconnects to another coordinator, perhaps with requests in flight. */
   async #move(session: ZnodeSession): Promise<void> {
     const underWay = this.#rng.chance(0.5) ? this.#manyAtOnce(session, this.#rng.between(1, 3)) : null
     await session.pass(underWay === null ? 0 : this.#rng.scale(1, 20))
@@ -232,7 +238,7 @@ export class ZnodeWorkload {
     return this.#perform(session, this.#rng.chance(0.2) ? sync() : drawRead(this.#rng, present))
   }
 
-  /** Stays silent until the session has expired, or nearly so. */
+  /** Cuts the client off from all coordinators until its session has expired, or nearly so. */
   async #beSilent(session: ZnodeSession): Promise<void> {
     session.cable.silence()
     const [least, most] = SILENCE

@@ -27,7 +27,10 @@ export class Dependence {
     }
   }
 
-  /** These operations, and all others that depend on them directly or indirectly. */
+  /**
+   * Returns the operations in `seeds`, and all operations that may have observed their writes, directly or
+   * indirectly.
+   */
   closure(seeds: readonly number[], isPresent: (operation: number) => boolean): ReadonlySet<number> {
     const dropped = new Set(seeds)
     for (const write of dropped)
@@ -45,8 +48,8 @@ export class Dependence {
   }
 
   /**
-   * Yields the operations that may have observed a write. If a key is never appended to, an operation that
-   * returned another value has not observed it.
+   * Yields the operations that may have observed a write. An operation that returned a different value has
+   * not observed it, unless the key is appended to: the written value may then be part of the returned one.
    */
   *#candidates(writer: number): Iterable<number> {
     for (const { key, value } of this.#facts[writer]?.writes ?? []) {

@@ -15,11 +15,17 @@ export interface Told {
   readonly version?: number
 }
 
-/** What an operation reveals about its keys, in a form common to all models. A register is the key ''. */
+/**
+ * What an operation and its answer reveal about its keys, in a form common to all models. A history of a
+ * single register is treated as one of the key ''.
+ */
 export interface Facts {
   /** The operation changed nothing, so removing it cannot make a correct history incorrect. */
   readonly isRead: boolean
-  /** The operation's writes. `value` is undefined if it is unknown. `isAppend` is true if it was appended. */
+  /**
+   * The operation's writes. `value` is undefined if it is unknown. `isAppend` is true if `value` was appended
+   * to the key's old value.
+   */
   readonly writes: readonly {
     readonly key: string
     readonly value: string | null | undefined
@@ -28,7 +34,10 @@ export interface Facts {
   }[]
   /** Values that the operation found. Its answer either contains them or implies them. */
   readonly shows: readonly Told[]
-  /** Values that the operation is known not to have found. */
+  /**
+   * Values that the operation is known not to have found, such as the expected value of a compare-and-set
+   * that failed.
+   */
   readonly misses: readonly Told[]
   /**
    * Keys that the answer depends on, although it does not show their values. A condition on a key's version
@@ -40,8 +49,8 @@ export interface Facts {
 const NOTHING: Facts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
 
 /**
- * A register is a store with the one key ''. Its values are compared as text, so a number and its digits are
- * one value.
+ * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
+ * 5 and "5" are the same value.
  */
 export function keyValueOf(operation: Operation): Operation<KvInput, KvOutput> {
   const input = operation.input as KvInput | RegisterInput

@@ -120,7 +120,7 @@ function registerAnswer(output: unknown): string {
   return valueText((output as RegisterOutput).value ?? null)
 }
 
-/** Formats whether the condition of an operation held. */
+/** Returns the part of a chart label that shows whether a conditional operation succeeded. */
 function outcome(output: unknown): string {
   if (output === null) return ' → ?'
   const answer = output as KvOutput

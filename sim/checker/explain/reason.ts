@@ -43,7 +43,10 @@ export function reasonOf(
 const known = (operation: Operation): Known => ({ operation, facts: factsOf(operation) })
 const ended = (a: Operation, b: Operation) => a.return < b.call
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
-/** Describes an operation without its answer, which the surrounding sentence states. */
+/**
+ * Describes an operation without its answer, because the sentence in which the text is used states the
+ * answer.
+ */
 const words = ({ operation }: Known) =>
   `${labelOf(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
 const times = ({ call, return: end }: Operation) =>
@@ -85,7 +88,8 @@ function nothingWrote(
  * Describes a read of a value that was overwritten before the read began, and names the write that did so.
  */
 function staleRead(reader: Known, shown: Told, few: readonly Known[]): string | null {
-  // `few` includes the value's writer, because shrinking never drops a write and keeps its readers.
+  // `few` is the shrunk history. It includes the write of this value, because shrinking never drops a write
+  // while it keeps a read of that write.
   const writers = writersOf(shown, few, reader)
   if (writers === null) return null
   const newer = few.find(({ operation, facts }) => {
@@ -138,7 +142,7 @@ function wentBack(reader: Known, shown: Told, few: readonly Known[]): string | n
   return null
 }
 
-/** Whether each write of `older` had ended before any write of `newer` began. */
+/** Whether every write of the value `older` had ended before any write of the value `newer` began. */
 function isOrdered(few: readonly Known[], older: Told, newer: Told): boolean {
   const wrote = (told: Told) =>
     few.filter(({ facts }) => facts.writes.some(({ key, value }) => key === told.key && value === told.value))
@@ -146,7 +150,10 @@ function isOrdered(few: readonly Known[], older: Told, newer: Told): boolean {
   return after.length > 0 && before.every((a) => after.every((b) => ended(a.operation, b.operation)))
 }
 
-/** Describes two values, written once each, that two clients found in opposite orders. */
+/**
+ * Describes the case that one client read the value A and then B, while another read B and then A, although
+ * each value was written only once.
+ */
 function oppositeOrders(few: readonly Known[]): string | null {
   const steps = few.flatMap((first) =>
     few.flatMap((second) => {

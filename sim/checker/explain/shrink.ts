@@ -20,7 +20,8 @@ export function shrink(operations: readonly Operation[], fails: Fails): readonly
   const test: Fails = (candidate) => ++tries <= TRIES_MAX && fails(candidate)
   const cut = shortestPrefix(operations, test)
   const small = withoutMost(cut, test)
-  // Return the operations as they were recorded, including those whose answer was cut off.
+  // Shrinking may have removed the answers of some operations. So return the remaining operations in their
+  // original form.
   const ids = new Set(small.map(({ id }) => id))
   return operations.filter(({ id }) => ids.has(id))
 }

@@ -61,8 +61,9 @@ export function valueText(value: string | number | null, max = 40): string {
 }
 
 /**
- * Returns a prefix of a long value, with more than `max` whole UTF-8 characters. This saves work: appended
- * values grow long, and are displayed after every step.
+ * Returns only the beginning of a long value, but still more than `max` whole UTF-8 characters, so that the
+ * caller sees that it must be cut. This saves work, because values grow long through appends and are
+ * displayed after every step.
  */
 function beginning(bytes: string, max: number): string {
   let end = 4 * max + 4

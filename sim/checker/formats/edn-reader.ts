@@ -10,18 +10,21 @@ export class Word {
   }
 }
 
-/** Numbers that JavaScript cannot hold exactly stay text. Vectors, lists and sets are arrays. */
+/**
+ * A parsed EDN value. A number that JavaScript cannot hold exactly is kept as a string. Vectors, lists and
+ * sets become arrays.
+ */
 export type Edn = number | string | boolean | null | Word | readonly Edn[] | EdnMap
 /** A map. Only entries whose key is a keyword are kept. */
 export type EdnMap = ReadonlyMap<string, Edn>
 
 interface Form {
-  /** The line in which the form begins, from 1. */
+  /** The number of the line in which this EDN value begins, counted from 1. */
   readonly line: number
   readonly value: Edn
 }
 
-/** The text ended inside a form. */
+/** The text ended in the middle of an EDN value, for example before a closing bracket. */
 export class UnfinishedForm extends HistoryError {}
 
 // Matches what the reader skips: whitespace, commas, comments and `#name` tags. `#{` begins a set and is not
@@ -56,8 +59,8 @@ export class EdnReader {
   }
 
   /**
-   * Reads the next form, and ignores brackets around all forms: a vector of maps reads like one map after the
-   * other.
+   * Reads the next EDN value, and ignores a pair of brackets around the whole file. So `[{a} {b}]` is read
+   * like `{a} {b}`.
    */
   nextInside(): Form | null {
     let token = this.#token()

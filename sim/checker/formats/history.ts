@@ -15,8 +15,8 @@ export interface History {
   /** The last line was cut off in the middle and is left out: the recording ended early. */
   readonly isTruncated: boolean
   /**
-   * How many reads returned `nil`, and how that was interpreted. Null if there are none, or if the format is
-   * unambiguous.
+   * The number of reads that returned `nil`, and whether `nil` was taken to mean "no value" or "result
+   * unknown". Null if there are no such reads, or if `nil` has only one meaning in the file's format.
    */
   readonly nilReads: { readonly count: number; readonly taken: 'absent' | 'unknown' } | null
 }
@@ -56,7 +56,7 @@ export function linesOf(text: string): readonly Line[] {
     .filter((line) => line.text.trim() !== '')
 }
 
-/** Shortens a quotation in a message. */
+/** Shortens a piece of the history file, so that an error message can quote it. */
 export function quote(text: string): string {
   const shown = text.length > 60 ? `${text.slice(0, 57)}...` : text
   return JSON.stringify(shown)

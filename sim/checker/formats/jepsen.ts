@@ -8,8 +8,8 @@ import { type History, HistoryError, type Line, quote } from './history.ts'
 import { type Answer, Pairing } from './pairing.ts'
 
 /**
- * The meaning of a read with the answer `nil`: the register was empty, or, as in Knossos, its content is
- * unknown.
+ * What a read with the answer `nil` means. `absent`: the register was empty. `unknown`: the result of the
+ * read is unknown, as Jepsen's checker Knossos assumes.
  */
 export type NilRead = 'absent' | 'unknown'
 
@@ -25,7 +25,8 @@ interface Event {
 }
 
 /**
- * Matches process, type, function, value and an optional error. The logger's prefix varies and is skipped.
+ * Matches one operation in Jepsen's log, such as `3 :ok :read 5`: process, type, function, value and an
+ * optional error. The logger's prefix varies and is skipped.
  */
 const OPERATION = /(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+:(\S+)(?:\s+(.*))?$/
 const CUT_OFF = /\s(?:\d+|:nemesis)(?:\s+:\w*)?$/
@@ -83,7 +84,7 @@ function eventOf(line: number, fields: EdnMap): Event | null {
     throw new HistoryError({ line, field: name }, `${shown(value)} is no keyword`)
   }
   const process = need('process')
-  if (process instanceof Word) return null // an event of the nemesis, not of a client
+  if (process instanceof Word) return null // an event of Jepsen's fault injector, not of a client
   if (typeof process !== 'number')
     throw new HistoryError({ line, field: 'process' }, `${shown(process)} is no number`)
   const event = {

@@ -8,8 +8,8 @@ export type Answer =
   | { readonly type: Extract<HistoryEvent['type'], 'fail' | 'info'> }
 
 /**
- * Matches calls and answers. Calls without an answer, and those with `info`, stay open; those with `fail` are
- * left out.
+ * Pairs each call in a history file with its answer. A call without an answer, or with the answer `info`, has
+ * an unknown outcome. A call with the answer `fail` did not happen and is left out.
  */
 export class Pairing {
   readonly #open = new Map<string | number, { invocation: Invocation; line: number }>()
@@ -26,7 +26,11 @@ export class Pairing {
     return this.#operations.length + this.#open.size
   }
 
-  /** @param isUnique - true if the key is an `op` id, which may occur only once. A process id may repeat. */
+  /**
+   * Records a call. `key` links it to its answer, and is either an operation id or a process id.
+   *
+   * @param isUnique - true for an operation id, which may occur only once. A process id may repeat.
+   */
   invoke(line: number, key: string | number, invocation: Invocation, isUnique: boolean): void {
     const where = { line, field: this.#field }
     const open = this.#open.get(key)

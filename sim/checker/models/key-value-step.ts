@@ -1,7 +1,7 @@
 import type { KvInput, KvOutput, KvVersioned } from '../operations.ts'
 import { type Cell, canMiss, met, seen, written, writtenUnversioned } from './cell.ts'
 
-/** Cells of the keys of one operation. */
+/** The state (value and version) of each key that one operation uses. */
 type Cells = ReadonlyMap<string, Cell>
 
 /** The keys that an operation reads or writes. */
@@ -13,8 +13,9 @@ export function keysOf(input: KvInput): readonly string[] {
 }
 
 /**
- * Applies one operation to the cells of its keys. Returns null if the recorded answer is impossible. An open
- * operation (`output` is null) is assumed to succeed, because one without an effect can be left out.
+ * Applies one operation to the states of its keys. Returns null if the recorded answer is impossible. An
+ * operation without an answer (`output` is null) is assumed to succeed. The case that it failed needs no
+ * step, because the search can leave the operation out.
  */
 export function stepKeyValue(
   cells: Cells,

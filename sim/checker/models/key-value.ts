@@ -21,7 +21,10 @@ export const registerModel: Model = {
   machine: keyValueModel.machine,
 }
 
-/** Puts operations that share keys, directly or indirectly, into one part. */
+/**
+ * Splits a history into parts that can be checked independently. Operations that share a key, directly or
+ * through other operations, are in the same part.
+ */
 function partsOf(operations: readonly KvOperation[]): readonly Part[] {
   const parents = new Map<string, string>()
   const rootOf = (key: string): string => {
@@ -56,7 +59,9 @@ function partsOf(operations: readonly KvOperation[]): readonly Part[] {
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** A state has one cell for each key, in the order of the keys' names. */
+/**
+ * The sequential model of a key-value store. A state has the value and version of each key, sorted by key.
+ */
 class KeyValueMachine implements Machine {
   readonly start: number
   readonly step: (state: number, operation: number) => number
@@ -100,8 +105,8 @@ class KeyValueMachine implements Machine {
     const positions = this.#positions[open] ?? []
     if (!this.#joinsKeys && this.#operations[next]?.input.f === 'put') return false
     if (positions.some((position) => this.#positions[next]?.includes(position))) return true
-    // A later operation on several keys may observe several open operations. So allow open operations in a
-    // row.
+    // A later multi-key operation may observe several operations with an unknown outcome at once. So allow
+    // several of those in a row, even if they use different keys.
     return this.#joinsKeys && this.#operations[next]?.output === null
   }
 
@@ -153,8 +158,9 @@ class KeyValueMachine implements Machine {
 }
 
 /**
- * Finds each operation's predecessor in version order. Versions only grow, so they order the operations on a
- * key, except those with an unknown outcome.
+ * For each operation, finds the one that precedes it when the operations on its key are sorted by version.
+ * Versions only grow, so the search must keep this order. Operations with an unknown outcome have no version
+ * and are not ordered.
  */
 function versionOrder(operations: readonly KvOperation[]): Int32Array {
   const chains = new Map<string, { operation: number; version: number; isRead: boolean; call: number }[]>()

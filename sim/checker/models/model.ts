@@ -17,6 +17,10 @@ export interface Model {
    * 1990, locality).
    */
   partition(operations: readonly Operation[]): readonly Part[]
-  /** @param initial - the value before the first operation, or null for none. */
+  /**
+   * Builds the state machine for these operations.
+   *
+   * @param initial - the value before the first operation, or null for none.
+   */
   machine(operations: readonly Operation[], initial: string | null): Machine
 }

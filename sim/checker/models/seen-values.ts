@@ -2,7 +2,8 @@ import { factsOf } from '../explain/facts.ts'
 import type { KvInput, KvOutput, Operation } from '../operations.ts'
 
 /**
- * Replaces every value that no answer returns, not even as a prefix. No recorded value has this character.
+ * A placeholder for all values that no answer in the history returns, not even as a prefix. Recorded values
+ * consist of bytes, so they never contain this character.
  */
 export const UNSEEN = '\uffff'
 
@@ -20,7 +21,8 @@ export class SeenValues {
     const counted = new Set<string>()
     for (const operation of operations) {
       const { input } = operation
-      // The result of an increment depends on the whole value.
+      // An increment reveals something about the old value without returning it, so this key's values must
+      // not be merged.
       if (input.f === 'increment') counted.add(input.key)
       const { shows, misses } = factsOf(operation)
       for (const { key, value } of [...shows, ...misses, ...conditionsOf(input)]) {

@@ -83,9 +83,9 @@ function checkTree(
 }
 
 /**
- * Rewrites the history with zxids in place of times. An answered operation happens at a single moment. A
- * write with an unknown outcome happens never, or at any time after all that had been observed before its
- * call.
+ * Rewrites the history with zxids (ZooKeeper's transaction ids) in place of times. An answered operation
+ * happens exactly at its zxid. A write with an unknown outcome may never happen, or may happen after the
+ * greatest zxid that any client had seen before its call.
  */
 function inZxidOrder(operations: readonly ZnodeOperation[], bounds: Bounds): readonly ZnodeOperation[] {
   const answered = operations

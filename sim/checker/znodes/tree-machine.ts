@@ -5,7 +5,10 @@ import { agrees, EMPTY_TREE, type Outcome, run, type Tree } from './tree.ts'
 
 export type ZnodeOperation = Operation<ZnodeInput, ZnodeOutput>
 
-/** A tree, and the zxid up to which no further write can be inserted. */
+/**
+ * A state of the model: the id of a znode tree, and the zxid that the model has reached. Any further write
+ * must have a greater zxid.
+ */
 interface State {
   readonly tree: number
   readonly zxid: number
@@ -42,7 +45,8 @@ export class TreeMachine implements Machine {
   }
 
   /**
-   * Always true. An open write may have to be taken early, because no unused zxid may be left for it later.
+   * Always true, so that the search may try a write with an unknown outcome at any point. Such a write needs
+   * a zxid that no other write has, and none may be left just before the operation that observes it.
    */
   mayNotice(): boolean {
     return true
@@ -63,7 +67,7 @@ export class TreeMachine implements Machine {
     return `at zxid ${zxid}: ${words.length === 0 ? 'an empty tree' : words.sort().join(', ')}`
   }
 
-  /** The effect that an operation would have here. */
+  /** Returns what the operation would do to the tree in this state, and what it would answer. */
   outcome(state: number, operation: ZnodeOperation): Outcome {
     return run(this.#trees.value(this.#states.value(state).tree), operation.input)
   }

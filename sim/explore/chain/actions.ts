@@ -1,6 +1,6 @@
 /**
- * Encodes the actions on a chain as numbers. Each has a kind, and up to two servers (or a server and a
- * choice).
+ * The kinds of actions in the exhaustive search of a chain. An action is encoded as one number, which holds
+ * its kind and up to two arguments: two servers, or a server and the index of an alternative.
  */
 export const KIND = {
   DELIVER: 0,
@@ -25,9 +25,12 @@ export const KIND = {
 export const code = (kind: number, a = 0, b = 0): number => (kind << 16) | (a << 8) | b
 
 /**
- * Returns the number of the component ("thing") that performs an action, for at most four servers: a link (4
- * x from + to), a disk (the number of a server's link to itself), a watch (from 16), a session expiry (from
- * 20) or the manager (24).
+ * Returns the number of the component ("thing") that performs an action. There are at most four servers, so
+ * the numbers are:
+ * - 4 x from + to: the link between two servers, or a server's disk if from = to;
+ * - 16 + server: the server's watch on the configuration;
+ * - 20 + server: the expiry of the server's session;
+ * - 24: the manager.
  */
 export function thingOf(action: number): number {
   const [a, b] = [(action >> 8) & 255, action & 255]

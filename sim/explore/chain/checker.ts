@@ -37,9 +37,10 @@ const nameOf = ({ epoch, seq }: Pick<Entry, 'epoch' | 'seq'>) => `${epoch}/${seq
 const writeOf = (entry: Entry): number => entry.writes[0]?.value?.[0] ?? 0
 
 /**
- * The checker, whose states are interned as numbers. Besides the reads that the model sends, it checks
- * implicit reads: whenever a replica would answer a strong read locally, that answer counts as observed. This
- * covers every pair of instant reads, at any two replicas, in every state.
+ * Checks what clients can observe. Each distinct state of the checker is stored once and named by a number.
+ * Besides the reads that the model sends, it checks implicit reads: whenever a replica would answer a strong
+ * read locally, that answer counts as observed. So every pair of local reads is checked, at any two replicas
+ * and in every state.
  */
 export class Checker {
   readonly #records = new Interner<Record>()
@@ -180,7 +181,10 @@ export class Checker {
     return this.intern({ ...record, writes, reads })
   }
 
-  /** Returns this state with its reads removed, or the same state if a read is still pending. */
+  /**
+   * Returns the state `id` without its record of completed reads. If a read is still pending, returns `id`
+   * unchanged.
+   */
   withoutEndedReads(id: number): number {
     const known = this.#readless.get(id)
     if (known !== undefined) return known

@@ -1,4 +1,7 @@
-/** The coordinator and the chain manager as the exploration sees them: one tree, and the real planner. */
+/**
+ * The coordinators and the chain manager in the exhaustive search. The coordinators are modelled as one
+ * value, and the manager is the real planner, which computes the next chain configuration.
+ */
 import { plan } from '../../../coordinator/manager/planner.ts'
 import {
   type ChainView,
@@ -26,7 +29,10 @@ export interface Tree {
   readonly config: ChainConfig
   /** Servers with a live session. */
   readonly servers: readonly Registered[]
-  /** Each server's newest report about this configuration. Reports about other ones are ignored (trap 14). */
+  /**
+   * Each server's newest report about its replica in this configuration. Reports about other configurations
+   * are ignored, so that an outdated "caught up" does not count (trap 14 in PROTOCOL.md).
+   */
   readonly reports: readonly ReplicaReport[]
 }
 
@@ -36,10 +42,11 @@ export interface Tree {
 type Planned = Proposal | string | null
 
 /**
- * The coordinator, whose states are interned as numbers. It is linearizable, so one value models the whole
- * ensemble. Reports arrive at once, because a late report is equivalent to a manager that acts late. The
- * planner gets a fresh memory each time and no time passes for it, so it suspects no server and waits for no
- * grace period.
+ * Models the coordinators. Each distinct state is stored once and named by a number.
+ * - The ensemble is linearizable, so one value models all its members.
+ * - Servers' reports arrive at once, because a late report is equivalent to a manager that acts late.
+ * - The manager's planner remembers nothing between calls, and no time passes for it. So it suspects no
+ *   server and waits for no grace period.
  */
 export class Coordinator {
   readonly #trees = new Interner<Tree>()
@@ -109,7 +116,7 @@ export class Coordinator {
   #report(id: number, report: ReplicaReport): number {
     const tree = this.tree(id)
     const live = tree.servers.some((s) => s.server === report.server && s.incarnation === report.incarnation)
-    if (!live) return id // without a session, the server cannot write its ephemeral znode
+    if (!live) return id // without a session, the server cannot write its report
     return this.intern({
       ...tree,
       reports: [...tree.reports.filter(({ server }) => server !== report.server), report],

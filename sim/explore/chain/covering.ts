@@ -30,7 +30,7 @@ import { type Row, TIMES, TIMES_MAX } from './row.ts'
 
 interface CoveringOptions {
   readonly row: Row
-  /** Number of holds in the scope. */
+  /** Number of times that the search may hold (delay) a component, such as a link or a disk. */
   readonly holds: number
   /** Returns the components that can take a step by themselves, in their fixed order. */
   readonly things: (state: Int32Array) => readonly number[]
@@ -61,7 +61,7 @@ export class Covering {
       other[checkAt] = record
       for (let times = (budget & TIMES_MASK) >> TIMES; times <= TIMES_MAX; times++) {
         other[budgetAt] = (budget & ~TIMES_MASK) | (times << TIMES)
-        // Tries every subset of the held components, including the whole set.
+        // Tries every subset of the held (delayed) components, including the whole set. `held` is a bit set.
         for (let part = held; ; part = (part - 1) & held) {
           if (firstOf(order, part) === first && this.#isHeldLess(state, part, isVisited)) return true
           if (part === 0) break
@@ -71,7 +71,10 @@ export class Covering {
     return false
   }
 
-  /** Looks for a visited state that holds only the subset `part`, and has enough holds left for the rest. */
+  /**
+   * Whether a visited state equals `state`, except that only the components in `part` are held (delayed).
+   * That state must have enough holds left to hold the other components later.
+   */
   #isHeldLess(state: Int32Array, part: number, isVisited: (other: Int32Array) => boolean): boolean {
     const { row, holds } = this.#options
     const { heldAt, holdsLeftAt } = row

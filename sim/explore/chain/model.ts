@@ -159,7 +159,7 @@ export class ChainModel implements Model {
     return titleOf(action, (server) => this.#ids[server] ?? 'nobody')
   }
 
-  // Checks.
+  // Checks of a state.
 
   check(state: Int32Array): Wrong | null {
     const message = this.#prefixes.check(state)
@@ -172,8 +172,8 @@ export class ChainModel implements Model {
   }
 
   /**
-   * Checks liveness in a state where no step is pending: without further faults, the passing of time alone
-   * must repair the chain.
+   * Checks liveness in a state in which no message or disk write is pending. If no further fault happens,
+   * timeouts and retries alone must repair the chain.
    */
   #heals(state: Int32Array): Wrong | null {
     let current = state.slice()

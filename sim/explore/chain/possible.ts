@@ -18,7 +18,10 @@ import { unfinished } from './wholeness.ts'
 
 export type ServerStates = LocalStates<ServerNode, ServerEvent, ServerEffects, ServerSummary>
 
-/** The tables that give meaning to the numbers in a state's row. */
+/**
+ * Lookup tables. The search stores a state as an array of numbers, and these tables map the numbers back to
+ * servers' states, message queues and so on.
+ */
 export interface ChainParts {
   readonly scope: ChainScope
   /** If true, the coordinator expires a session while its lease is still valid, instead of after it. */
@@ -51,7 +54,10 @@ export class Possible {
     return this.#parts.locals.summary(at(state, server))
   }
 
-  /** Lists all progress actions that the holds allow, and all requests and faults. */
+  /**
+   * Lists the actions that may happen next: all client requests and faults, and the steps of those components
+   * (links, disks and so on) that the search is not delaying.
+   */
   enabled(state: Int32Array): number[] {
     const progress = this.progress(state)
     const quiet = progress.length === 0
@@ -79,8 +85,8 @@ export class Possible {
   }
 
   /**
-   * Lists the choices when components run in a fixed order: run the first one that is not held, hold it, or
-   * release another.
+   * Lists the choices when components (links, disks and so on) run in a fixed order. The search may run the
+   * first component that is not held (delayed), may hold it, or may release a held one.
    */
   #inOrder(state: Int32Array, progress: readonly number[]): number[] {
     const held = at(state, this.#row.heldAt)
@@ -96,7 +102,10 @@ export class Possible {
     return actions
   }
 
-  /** Lists the progress actions: those that eventually happen by themselves. */
+  /**
+   * Lists the actions that must eventually happen, such as the delivery of a message or a disk sync. Requests
+   * and faults are not among them.
+   */
   progress(state: Int32Array): number[] {
     const actions: number[] = []
     const { config } = this.#parts.coordinator.tree(at(state, this.#row.treeAt))

@@ -1,4 +1,7 @@
-/** UpdatePropagation: a successor's history is a prefix of its predecessor's. */
+/**
+ * Checks the Update Propagation Invariant of chain replication: a successor's history is a prefix of its
+ * predecessor's.
+ */
 
 import type { ChainParts } from './possible.ts'
 import { at } from './row.ts'

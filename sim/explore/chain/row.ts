@@ -1,8 +1,11 @@
-/** The state of a chain as a row of numbers: servers, links, coordinator, checker, budgets and holds. */
+/**
+ * The exhaustive search stores each state of a chain as a row (array) of numbers. It has the servers, the
+ * links, the coordinator, the checker, the number of faults that are left, and the delayed components.
+ */
 
 /**
- * Bit offsets in the budget word: four bits for each remaining budget, then the servers whose lease has
- * expired.
+ * Bit offsets in the number that tracks how many faults may still happen. Each remaining count (crashes,
+ * partitions and so on) has four bits. The bits from `EXPIRED` on mark the servers whose lease has expired.
  */
 export const CRASHES = 0
 export const PARTITIONS = 4
@@ -12,19 +15,24 @@ export const TIMES = 16
 export const EXPIRED = 20
 export const leftOf = (budget: number, which: number): number => (budget >> which) & 15
 
-/** Number of rounds in which only time passes. After them the chain must have recovered. */
+/**
+ * Greatest number of times that the model lets time pass, so that the servers retry. After that the chain
+ * must have recovered.
+ */
 export const TIMES_MAX = 6
 
 export const at = (state: Int32Array, index: number): number => state[index] ?? 0
 
-/** The layout of the row. Server i is at index i. */
+/** The positions of the parts of a state in its array of numbers. The state of server i is at index i. */
 export class Row {
   readonly servers: number
   readonly width: number
   readonly treeAt: number
   readonly checkAt: number
   readonly budgetAt: number
-  /** Index of the bit set of held components. */
+  /**
+   * Index of the bit set of the components (links, disks and so on) that the search is currently delaying.
+   */
   readonly heldAt: number
   readonly holdsLeftAt: number
 

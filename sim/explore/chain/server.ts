@@ -37,7 +37,7 @@ export const KEY = asKey('k')
 
 /** An event that may happen to one server. */
 export type ServerEvent =
-  /** One iteration: the event, and then the end of the iteration. */
+  /** The replica handles this event, as the only one in an iteration of its event loop. */
   | { readonly type: 'step'; readonly event: ReplicaEvent }
   | { readonly type: 'sync' }
   | { readonly type: 'flush-store' }
@@ -88,7 +88,8 @@ export interface ServerSummary {
   /** The server would not refuse a strong read. */
   readonly takesReads: boolean
   /**
-   * The commit point at which the server would answer a strong read locally, or -1 if it would have to ask.
+   * The commit point at which the server would answer a strong read locally, or -1 if it could not answer by
+   * itself.
    */
   readonly answersAt: number
   readonly canSync: boolean
@@ -96,13 +97,16 @@ export interface ServerSummary {
   /** Number of possible contents of the disk after a crash. */
   readonly crashChoices: number
   readonly base: number
-  /** `epoch/seq` of the entries above `base`. */
+  /** The log entries after the seq `base`, each written as `epoch/seq`. */
   readonly entries: readonly string[]
   readonly commit: number
   /** Requests of clients that wait at this server. */
   readonly waiting: readonly number[]
   readonly surviving: Pick<HeldEntries, 'holds'>
-  /** The log position that the server's registration reports, or null if it never was a member. */
+  /**
+   * How far the server's log reaches, as the server reports it when it registers with the coordinators. Null
+   * if it never was a member.
+   */
   readonly holds: { readonly epoch: number; readonly last: number; readonly commit: number } | null
 }
 
@@ -111,13 +115,14 @@ interface ServerOptions {
   /** The chain of each server. Default: all belong to `CHAIN`. */
   readonly chains?: readonly ChainId[]
   /**
-   * If given, every record counts as durable at the end of its iteration. With `sync` it is then on the disk,
-   * with `memory` it is not. If absent, each sync is a separate event.
+   * If given, the replica is told after each event that all its log records are durable. With `sync` that is
+   * true. With `memory` they are not on the disk yet. If absent, each sync is a separate event.
    */
   readonly durability?: 'sync' | 'memory'
   readonly limits: Partial<ChainLimits>
   /**
-   * If false, no server ever restarts. The checker then needs only the synced part of a dead server's disk.
+   * If false, no server ever restarts. The state of a dead server then keeps only the synced part of its
+   * disk, because the checks need nothing else.
    */
   readonly restarts: boolean
   /** The protocol rule that is disabled in every server. */
@@ -131,12 +136,13 @@ export const RETRY_MS = 250
 const BEGINNING_MS = 10_000
 
 /**
- * Rules for serializing a replica. They skip what cannot affect its behaviour: counters, a look-up cache
- * (`selfCache`), the measured hop time of bounded-age reads (there are none here) and the constant limits.
+ * Rules for serializing a replica, so that equivalent states get the same text. They skip what cannot affect
+ * its behaviour: counters, a look-up cache, the measured time between neighbours (only bounded-age reads use
+ * it, and there are none here) and the constant limits.
  *
  * A timestamp is written as its age, capped at the timeout that it is compared with: beyond that, the age
  * makes no difference. Some timestamps are compared only at ticks, so one time step later at the earliest.
- * Their cap is one step less. `test/explore/chain.test.ts` compares walks with and without these rules.
+ * Their cap is one step less. `test/explore/chain.test.ts` compares runs with and without these rules.
  */
 function rulesAt(nowMs: number): CanonicalRules {
   const { retryMs, heartbeatMs, stallMs } = CHAIN_LIMITS
@@ -150,7 +156,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       limits: 'skip',
       hooks: 'skip',
       cleanShift: 'skip', // derived from the log and the store
-      programRunner: 'skip', // no programs are called here
+      programRunner: 'skip', // this model runs no scripts or other programs
       store: 'skip', // the disk is serialized separately
       nowMs: 'skip',
       wallMs: 'skip',
@@ -159,18 +165,19 @@ function rulesAt(nowMs: number): CanonicalRules {
       gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
       askedAt: ageAtTick(retryMs),
-      // Unlike a version query, the request for slots is checked in every iteration, not only at ticks.
+      // A request for the data of moving slots is checked for a timeout after every event, not only at ticks.
+      // So it needs `age` instead of `ageAtTick`.
       pageRequest: (value) => {
         const request = value as Replica['slots']['pageRequest']
         return request === null ? null : [request, age(retryMs)(request.askedAt)]
       },
-      heardAt: ageAtTick(stallMs), // also covers the shorter silence timeout
+      heardAt: ageAtTick(stallMs), // the longest timeout that it is compared with
       progressAt: ageAtTick(retryMs * 8),
       sentAt: age(heartbeatMs),
       ackedAt: age(heartbeatMs),
       since: age(stallMs),
       leavingSince: (at) => (at === null ? null : age(retryMs * 4)(at)),
-      clientSessions: 'skip', // none expires so soon, and the index is derived from the log
+      clientSessions: 'skip', // no session expires here, and the rest follows from the log
       background: 'skip', // no key expires here, and no collection is deleted
       collections: 'skip',
       expiryFrom: 'skip',
@@ -179,14 +186,16 @@ function rulesAt(nowMs: number): CanonicalRules {
     open: (value) => {
       if (value instanceof Log) return openLog(value)
       if (value instanceof ShortLivedMap) return new Map(value)
-      // No client here asks for a delegation, so a non-empty table of delegations is an error.
+      // No client of this model caches keys, so the table of delegations (permissions to cache) is always
+      // empty. Otherwise return undefined, which causes an error.
       return value instanceof Delegations && value.count === 0 ? {} : undefined
     },
   }
 }
 
 /**
- * The visible content of a log. The indexes of dirty keys are derived from the entries, but included anyway.
+ * Returns the content of a log as plain data, for serializing. The indexes of dirty keys follow from the
+ * entries, but are included anyway.
  */
 const openLog = (log: Log) => ({
   base: log.base,
@@ -205,7 +214,10 @@ function entriesOf(log: Log): Entry[] {
   return entries
 }
 
-/** Removes timestamps from messages. They are used only to measure hop times. */
+/**
+ * Removes timestamps from messages, so that otherwise equal states are merged. The timestamps only measure
+ * the delay between neighbours.
+ */
 const withoutTime = (message: ChainMessage): ChainMessage => {
   if (message.type === 'append') return { ...message, sentAt: asMillis(0) }
   return message.type === 'ack' ? { ...message, echo: asMillis(-1) } : message
@@ -219,7 +231,8 @@ export function serverMachine(
     apply: (node, event) => node.apply(event),
     canonical: (node) => {
       const { replica, log, store, incarnation, flushes } = node
-      // This disk will never be read, and it has nothing left to sync.
+      // Leave the log on the disk out of the state. No server restarts, so it is never read, and with `sync`
+      // it has no unsynced records.
       if (options.durability === 'sync' && !options.restarts)
         return canonicalText(replica && { replica, stored: contentOf(store) }, rulesAt(node.nowMs))
       // This server will never restart. Keep only what the checker reads: the entries that survive a power

@@ -41,7 +41,7 @@ export class Steps {
     this.next = new Int32Array(parts.row.width)
   }
 
-  // Parts of the state that several steps change.
+  // Getters and setters for parts of the state that several kinds of action change.
 
   get #tree(): number {
     return at(this.next, this.#parts.row.treeAt)
@@ -279,7 +279,10 @@ export class Steps {
     )
   }
 
-  /** Lets one server handle an event. Uses the cached result if there is one, and otherwise runs the core. */
+  /**
+   * Lets one server handle an event. If a server in the same state has handled the same event before, the
+   * cached result is used. Otherwise the real replica code runs.
+   */
   #move(server: number, event: number): void {
     const { locals, ids } = this.#parts
     this.#lines?.push(`${this.#id(server)} <= ${printEvent(locals.eventOf(event))}`)
@@ -314,7 +317,7 @@ export class Steps {
     }
   }
 
-  // Checks.
+  // Checks of the invariants.
 
   #checkDurable(server: number, entry: Position): void {
     checkSurvives(entry, this.#id(server), this.#server(server).config, (member) => {

@@ -13,8 +13,8 @@ export function unfinished(tree: Tree, record: Record, servers: Servers): string
   const isAlive = ({ server, incarnation }: Member) =>
     servers.get(server)?.up === true &&
     tree.servers.some((one) => one.server === server && one.incarnation === incarnation)
-  // The chain is down, and only a restart or a new session can help. A member that runs without a session
-  // does not count: the manager cannot tell it from a dead one.
+  // No serving member is alive, so the manager cannot repair the chain, and that is not a failure. A member
+  // that runs without a session counts as dead, because the manager cannot tell the difference.
   if (!config.members.some((member) => member.serving && isAlive(member))) return null
   if (config.joining !== null) return `${config.joining.server} joins`
   for (const member of config.members) {

@@ -1,4 +1,7 @@
-/** A state as a row of numbers, with named cells. */
+/**
+ * The state of the model as an array of numbers. A `Cell` is a variable that is stored at one position of the
+ * array.
+ */
 export class Cells {
   row = new Int32Array(0)
 

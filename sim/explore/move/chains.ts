@@ -28,7 +28,10 @@ import { CHAINS, KEYS, type MoveScope } from './scope.ts'
 /** Something that may happen next. */
 export interface Action {
   readonly title: string
-  /** Server `progress` and `client` actions eventually happen. A `choice` may never happen. */
+  /**
+   * A `progress` action is a step of the servers, and a `client` action a step of a client. Both must
+   * eventually happen. A `choice`, such as a fault, may never happen.
+   */
   readonly kind: 'progress' | 'client' | 'choice'
   readonly isPossible: () => boolean
   readonly perform: () => void
@@ -51,7 +54,7 @@ export interface Chain {
 export interface Server {
   readonly id: ServerId
   readonly chain: Chain
-  /** The id of the server's local state. */
+  /** The number that stands for the server's current state (see `LocalStates`). */
   readonly local: Cell
   /** The messages in flight to this server, by sender. */
   readonly inbox: ReadonlyMap<ServerId, Cell>
@@ -104,9 +107,9 @@ export class Chains {
       chains: ids.map((_, i) => chainOf(i).id),
       durability: powerCuts > 0 ? 'memory' : 'sync',
       restarts: powerCuts > 0,
-      // Committed entries are normally dropped at once, unless the move needs them. But a restarted head does
-      // not know which ones the move needs, and could not answer a repeated request. So keep them if both can
-      // happen.
+      // Normally a replica here drops committed entries at once, unless the slot move needs them. But after a
+      // restart, a head does not know which entries the move needs, and could not answer a repeated request
+      // for them. So keep the entries if both restarts (`powerCuts`) and early retries (`hasty`) can happen.
       limits: powerCuts > 0 && hasty > 0 ? {} : { retainedBytesMax: 1 },
       broken: {},
       packets: this.#packets,
@@ -139,7 +142,9 @@ export class Chains {
     return lastMoveOf(configOf(this.pair[0]))
   }
 
-  /** Whether a move has not ended, or an entry has not committed. */
+  /**
+   * Whether there is unfinished work: a slot move that has not ended, or a log entry that has not committed.
+   */
   get isWaiting(): boolean {
     const isDirty = ({ base, entries, commit }: ServerSummary) => commit < base + entries.length
     return this.movesDone < this.#scope.moves || this.servers.some((server) => isDirty(this.stateOf(server)))
@@ -150,12 +155,12 @@ export class Chains {
     return this.pair[this.movesDone % 2 === 0 ? 0 : 1]
   }
 
-  /** Returns the number of a server's event. */
+  /** Returns the number that stands for this event. Equal events get the same number. */
   event(event: ServerEvent): number {
     return this.locals.event(plainText(event), () => event)
   }
 
-  /** Returns the number of a replica's event. */
+  /** Returns the number that stands for the event in which a replica handles `event`. */
   step(event: ReplicaEvent): number {
     return this.event({ type: 'step', event })
   }
@@ -337,7 +342,8 @@ export class Chains {
   }
 
   /**
-   * The repair action: dead servers' sessions expire, a restarted server registers, and the planner reacts.
+   * Returns the action that repairs a chain after a fault. The sessions of dead servers expire, a restarted
+   * server registers, and the manager writes a new configuration.
    */
   #repairOf(chain: Chain): Action {
     const { coordinator, tree } = chain
@@ -401,7 +407,8 @@ function newChain(id: ChainId, ids: readonly ServerId[], slots: ChainConfig['slo
   const coordinator = new Coordinator({ replication: ids.length, broken: {} })
   const incarnation = asIncarnation(1)
   const members = ids.map((server) => ({ server, incarnation, serving: true, leaving: false }))
-  // Before a chain's first move, only the server's listener checks the slots. There is no listener here.
+  // Pretend that the chain has already taken part in a slot move. Only then does a replica itself check that
+  // it owns a key's slot. Before that, the server's network listener does so, and this model has no listener.
   const moved = { number: 0, with: id }
   const config = { chain: id, epoch: asEpoch(1), members, joining: null, slots, moved }
   const servers = ids.map((server) => ({ server, incarnation, holds: null }))

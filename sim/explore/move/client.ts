@@ -1,4 +1,4 @@
-/** One client of the exploration: the real core, which increments a key once. */
+/** One client in the exhaustive search. It runs the real client code, and increments a key once. */
 import type { ClientEvent, ClientOutbox, OperationResult } from '../../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { Routing } from '../../../client/core/routing.ts'
@@ -17,7 +17,7 @@ import { CHAINS } from './scope.ts'
 export type ClientCause =
   | { readonly type: 'increment'; readonly key: Key }
   | { readonly type: 'answer'; readonly result: WriteResult | Failure }
-  /** The connection of the current try breaks. */
+  /** The connection breaks while the client waits for the reply to its request. */
   | { readonly type: 'lost' }
   /** The pause between two tries ends. */
   | { readonly type: 'woken' }
@@ -30,7 +30,10 @@ export interface Try {
   readonly message: Extract<ClientMessage, { type: 'write' }>
 }
 
-/** The effects of a client's last step. If both are null, the client is pausing before a retry. */
+/**
+ * What the client did in its last step: it sent a request, or it returned a result. If both are null, the
+ * client is pausing before a retry.
+ */
 export interface ClientFault {
   sent: Try | null
   result: OperationResult | null
@@ -42,7 +45,8 @@ export interface ClientNode {
 }
 
 /**
- * The client as a state machine. `root` is the number of its session, which both chains have already opened.
+ * The client as a state machine for the search. `create` takes the id of the client's session, which both
+ * chains have already opened.
  */
 export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
   create(session) {
@@ -64,8 +68,8 @@ export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
     step(state, eventOf(state, news, sent), outboxOf(node.fault))
     return null
   },
-  // The text omits the map, which every event replaces, and the fields that only affect the length of a
-  // pause.
+  // Serializes the client's state. The cluster map is left out, because every event replaces it. So are the
+  // fields that only affect the length of a pause.
   canonical: ({ state, fault }) =>
     plainText([
       fault.result,

@@ -3,7 +3,7 @@ import type { Key } from '../../../protocol/ids.ts'
 import { Broken } from '../search.ts'
 import type { Cell, Cells } from './cells.ts'
 
-/** The value of a counter as a client sees it. An absent key has 0 for both. */
+/** The value and the version of a counter key, as a client sees them. Both are 0 for an absent key. */
 export interface Count {
   readonly count: number
   readonly version: number
@@ -15,20 +15,21 @@ export const countOf = (found: Versioned | null): Count => ({
 })
 
 /**
- * Checks one key that is incremented by one client at a time. Its history is linearizable if each answer is
- * at least every answer from before the request began, and at most the number of increments.
+ * Checks the history of one counter key, which only one client at a time increments. The history is
+ * linearizable if each returned count meets two conditions. It is at least every count that was returned
+ * before the request began. And it is at most the number of increments that have begun.
  */
 export class Counter {
   readonly key: Key
   /** The greatest count that a client has seen. */
   readonly seen: Cell
-  /** The count once all increments that have begun are done. */
+  /** The value that the counter will have once all increments that have begun are done. */
   readonly asked: Cell
-  /** The version of `seen`, or 0 if it is unknown. */
+  /** The key's version at the greatest count that a client has seen, or 0 if that version is unknown. */
   readonly #version: Cell
   /** The count that must survive any power cut. */
   readonly #onDisk: Cell
-  /** 1 after a power cut that may have lost increments. */
+  /** A flag (0 or 1) that is set after a power cut that may have lost increments. */
   readonly #mayLose: Cell
 
   constructor(key: Key, cells: Cells) {
@@ -64,7 +65,10 @@ export class Counter {
     this.shown(by, count, this.#mayLose.value > 0 ? this.seen.value : this.asked.value)
   }
 
-  /** The key has moved. The new chain must have it on its disks, whatever the durability is. */
+  /**
+   * Called when the key has moved to another chain. The new chain must have it on its disks, even if the
+   * cluster does not sync ordinary writes.
+   */
   onMoved(): void {
     this.#onDisk.value = this.seen.value
   }

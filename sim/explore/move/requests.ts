@@ -30,12 +30,15 @@ import { type Count, Counter, countOf } from './counter.ts'
 import { KEYS, type MoveScope } from './scope.ts'
 
 /**
- * The state of the client's current try. A value of 0 or more is the id of the outcome that the client will
- * receive.
+ * The state of the client's current attempt to write. Besides these negative codes, a value of 0 or more is
+ * the id of the reply that the client will receive.
  */
 const TRY = { none: -1, sent: -2, taken: -3 } as const
 const NOBODY = -1
-/** Fixed request ids. The writes that a client waits for have greater ids. */
+/**
+ * Fixed request ids: `LATE` for write attempts that the client has given up, and `READ` for the read. Writes
+ * that a client still waits for have greater ids.
+ */
 const LATE = asRequestId(0)
 const READ = asRequestId(1)
 
@@ -43,11 +46,14 @@ export class Requests implements Witness {
   readonly #chains: Chains
   readonly #counters: readonly [moves: Counter, stays: Counter]
   readonly #left: Readonly<Record<'writes' | 'reads' | 'retries', Cell>>
-  /** The write in progress: the state of its client, its counter, and its newest try. */
+  /**
+   * The write in progress: the state of its client, the counter key that it increments, and the state of its
+   * newest attempt.
+   */
   readonly #write: Readonly<Record<'client' | 'counter' | 'try', Cell>>
   /** The read in progress: its server, and the lowest count that it may return. */
   readonly #read: Readonly<Record<'server' | 'counter' | 'least', Cell>>
-  /** Tries that their client has given up, and that may still arrive. */
+  /** The queue of write attempts that their client has given up, but that may still reach a server. */
   readonly #late: Cell
   readonly #clients: LocalStates<ClientNode, ClientNews, null, ClientFault>
   readonly #queues = new Queues()
@@ -57,7 +63,10 @@ export class Requests implements Witness {
   /** Caches the numbers of recurring objects, so that each is serialized only once. */
   readonly #numbers = new Memo<object, number>()
   readonly #readEvents: readonly number[]
-  /** For each local state of a server, the count of each key that a local read would return. */
+  /**
+   * A cache. For each state of a server, it holds the value of each counter key that the server would return
+   * without asking another server.
+   */
   readonly #shown: (readonly (Count | null)[] | undefined)[] = []
   readonly #lost = this.#cause({ type: 'lost' })
 
@@ -122,7 +131,10 @@ export class Requests implements Witness {
     return client === NOBODY ? null : this.#clients.summary(client).sent
   }
 
-  /** The id of the try that the client waits for. Every try that it has given up has a greater one. */
+  /**
+   * The request id of the write attempt that the client waits for. The id decreases with each retry, so every
+   * earlier attempt has a greater one.
+   */
   get #awaited(): number {
     return READ + 1 + this.#left.retries.value
   }
@@ -183,7 +195,10 @@ export class Requests implements Witness {
     this.#tell(this.#lost)
   }
 
-  /** An old try reaches whichever server is the head of its chain by now. */
+  /**
+   * Delivers a write attempt that its client has given up. It reaches the server that is now the head of its
+   * chain.
+   */
   #arriveLate(): void {
     const message = this.#tries.value(this.#queues.first(this.#late.value))
     this.#late.value = this.#queues.rest(this.#late.value)
@@ -230,13 +245,16 @@ export class Requests implements Witness {
     return shown
   }
 
-  // Checks.
+  // Checks of the servers' answers.
 
   #ownerOf(counter: Counter): Chain {
     return counter === this.#counters[0] ? this.#chains.owner : this.#chains.pair[0]
   }
 
-  /** Reads each key at each server twice, to check that no server returns less than any other. */
+  /**
+   * Checks that no server returns an older count than any other. It reads each key at all servers in two
+   * rounds, so that every server is read after every other.
+   */
   observe(): void {
     for (let round = 0; round < 2; round++) {
       for (const server of this.#chains.servers) {
@@ -268,7 +286,10 @@ export class Requests implements Witness {
     return null
   }
 
-  /** Checks that an outcome sent to a client is committed. If it is, the head answers a retry at once. */
+  /**
+   * Checks that a write's outcome is committed when it is sent to the client. The test is a trial retry of
+   * the write: the head answers that at once only if the outcome is committed.
+   */
   #checkCommitted(server: Server, { message }: Try): void {
     const { others } = this.#chains.peek(server, this.#eventOf(message, LATE)).effects
     if (!others.some(({ type }) => type === 'reply'))

@@ -1,16 +1,19 @@
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 
-/** The bounds of an exploration of a slot that moves between two chains. */
+/** The bounds of an exhaustive search in which one hash slot moves between two chains. */
 export interface MoveScope {
   /** Members of the chain that has the slot first. */
   readonly members: number
-  /** Members of the other chain. */
+  /** Number of members of the chain to which the slot moves. */
   readonly targets: number
   /** Number of moves. The second one brings the slot back. */
   readonly moves: number
-  /** Increments of either key, one after the other. */
+  /** Number of writes. Each increments one of the two keys, and they run one after the other. */
   readonly writes: number
-  /** Strong reads that ask another server. Those that are answered at once are always checked. */
+  /**
+   * Number of strong reads for which the replica must ask another server. Reads that a replica answers by
+   * itself are checked in every state, and do not count.
+   */
   readonly reads: number
   /** How often a client may retry although its server is alive. The old try may still arrive. */
   readonly retries: number
@@ -21,7 +24,10 @@ export interface MoveScope {
    * sync.
    */
   readonly powerCuts: number
-  /** Number of times that the clock of a head may run ahead by one retry. */
+  /**
+   * Number of times that a head's clock may jump ahead by one retry interval, so that the head retries while
+   * its messages are still in flight.
+   */
   readonly hasty: number
   /**
    * If true, each server learns a new configuration at any moment. If false, the members of a chain learn it

@@ -62,7 +62,10 @@ export interface ExploredMember {
   effects: MemberEffects
 }
 
-/** The shortest times that the limits allow; `quiet` and `campaign` fall on different ticks. */
+/**
+ * The shortest Raft timeouts for which two events still fall on different ticks: a member becomes willing to
+ * vote for another (`quiet`), and it starts an election (`campaign`).
+ */
 const LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,
   heartbeatTicks: 1,
@@ -73,8 +76,8 @@ const LIMITS: RaftLimits = {
 const RNG = { next: () => 0.999 }
 
 /**
- * Rules for serializing a member. Write ids are relative to the last durable write, because the number of
- * earlier writes makes no difference.
+ * Rules for serializing a Raft member. The ids of its disk writes are stored relative to its last durable
+ * write. So two members that differ only in how many writes they made earlier get the same text.
  */
 function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
   const ahead = (write: unknown) => Math.max(0, Number(write) - lastDurable)
@@ -82,7 +85,7 @@ function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
     properties: {
       rng: 'skip',
       limits: 'skip',
-      incarnation: 'skip', // only reads need it, and there are none
+      incarnation: 'skip', // only reads use it, and this model has none
       write: ahead,
       after: ahead,
       voteWrite: ahead,
@@ -91,7 +94,8 @@ function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
     open: (value) => {
       if (value instanceof RaftLog)
         return { snapshot: value.snapshot, base: value.base, entries: logOf(value), bytes: null }
-      // The ledger also knows the pending writes, but those are serialized with the disk.
+      // `WriteLedger` tracks the member's disk writes. Leave out its pending writes, because they are
+      // serialized with the disk.
       return value instanceof WriteLedger
         ? { last: value.durableLast, all: value.lastPending === null }
         : undefined

@@ -160,7 +160,10 @@ export class RaftModel implements Model {
     return actions
   }
 
-  /** Lists the progress actions: those that eventually happen by themselves. */
+  /**
+   * Lists the actions that must eventually happen, such as the delivery of a message or a disk write.
+   * Proposals and crashes are not among them.
+   */
   #progress(state: Int32Array): number[] {
     const actions: number[] = []
     for (let to = 0; to < this.#count; to++) {
@@ -337,8 +340,8 @@ export class RaftModel implements Model {
   }
 
   /**
-   * The next timer action of a fair schedule: the leader sends a heartbeat. Without a leader, all members
-   * time out and one campaigns.
+   * Chooses the next timer event for the liveness check. If there is a leader, it sends a heartbeat.
+   * Otherwise all members time out, and one starts an election.
    */
   #promotion(state: Int32Array, round: number): number {
     const members = this.#ids.map((_, i) => this.#member(state, i))
