@@ -40,7 +40,10 @@ export interface ConditionOptions {
 }
 
 export const PAGE_SIZE_MAX = 10_000
-/** Longest timeout. A write must not be retried for longer than a chain remembers an idle session. */
+/**
+ * The longest timeout that a caller may give. It is limited because a chain recognises a retried write only
+ * while it remembers the client's session, and it forgets idle sessions.
+ */
 const TIMEOUT_MS_MAX = 30 * 60_000
 
 const ASCII = /^[\0-\x7f]*$/
@@ -184,13 +187,17 @@ function toVersion(version: number) {
   throw badArgument(`version ${version}: use the version that a read returned`)
 }
 
-/** Returns the first seq to watch in this chain, or null to watch from now on. */
+/**
+ * Returns the seq (log position) at which a watch starts in this chain, or null if it starts with the next
+ * change.
+ */
 export function toFromSeq(
   fromSeq: number | Readonly<Record<string, number>> | undefined,
   chain: string,
 ): number | null {
   const from = typeof fromSeq === 'number' ? fromSeq : fromSeq?.[chain]
-  // A chain without a saved position was added later, so all of its changes are new.
+  // `fromSeq` may hold the saved positions of an earlier watch. A chain that is missing there was created
+  // later, so its changes are read from seq 1.
   if (from === undefined) return typeof fromSeq === 'object' ? 1 : null
   if (Number.isSafeInteger(from) && from >= 1) return from
   throw badArgument(`fromSeq ${from}: use a whole number from 1 on, or the positions of an earlier watch`)

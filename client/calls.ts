@@ -39,7 +39,8 @@ interface KeyAt {
 }
 
 /**
- * Converts the application's calls into operations of the client's core, and fills in this client's defaults.
+ * Converts the application's calls, such as `get` and `put`, into operations for the client's state machine
+ * (`core/`). Options that a call omits get this client's defaults.
  */
 export class Calls {
   readonly #engine: Engine
@@ -91,7 +92,8 @@ export class Calls {
             if (--missing === 0) resolve(values)
           }
           const failed = (error: Error) => {
-            // Slots have moved meanwhile, and these keys no longer share a chain.
+            // CROSS_CHAIN means that some of these keys have moved to another chain meanwhile. Then group the
+            // keys by chain again, and repeat the read.
             if (!(error instanceof StoreError) || error.code !== 'CROSS_CHAIN') return reject(error)
             missing--
             read(group)
@@ -105,7 +107,10 @@ export class Calls {
     })
   }
 
-  /** Sends a read to a given chain, rather than to the chain of a key. */
+  /**
+   * Sends a read to a chain that the caller names, as scans and watches do. Other reads find their chain by
+   * their key.
+   */
   ask(chain: ChainId, command: ChangesCommand, options: GetOptions): Promise<ChangesResult>
   ask(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
   ask(chain: ChainId, command: ReadCommand | ChangesCommand, options: GetOptions): Promise<OperationResult> {

@@ -12,8 +12,9 @@ import { endOfPage, type ReadPage, type ScanMap } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
 /**
- * A change whose stored key has been decoded. `field` is the changed member of a collection, or null if the
- * key itself changed.
+ * A change as a watch reports it. Each member of a collection, such as a field of a hash, is stored under an
+ * internal key. Here that key is split into the collection's `key` and the member's name, `field`. `field` is
+ * null if the key itself changed.
  */
 export type ReadChange = ChangeRecord & { readonly field: string | null; readonly type: ValueType | null }
 
@@ -33,13 +34,16 @@ const typeOf = (value: Uint8Array | null): ValueType | null =>
 export interface FeedItem {
   readonly chain: ChainId
   readonly change: ReadChange
-  /** Whether the item belongs to the feed's initial snapshot. */
+  /**
+   * True if the item is a key that existed when the watch began (`snapshot: true`). False if it is a later
+   * change.
+   */
   readonly snapshot: boolean
 }
 
 /**
- * The functions with which a feed reads from the chains. The native client and the Redis listener each
- * provide them.
+ * The functions with which a changefeed reads from the chains. The client library and the Redis listener each
+ * implement them.
  */
 export interface FeedPorts {
   readonly prefix: Key
@@ -55,7 +59,10 @@ export interface FeedPorts {
 }
 
 export interface ChainFeedPorts extends FeedPorts {
-  /** Called when slots have moved, so that their next changes are in the feed of chain `to`. */
+  /**
+   * Called when slots (groups of keys) have moved from chain `from` to chain `to`. Later changes of their
+   * keys must be read from `to`.
+   */
   onSlotsLeft(from: ChainId, to: ChainId): void
   /** Whether all changes of a chain up to this seq have been delivered. */
   hasShown(chain: ChainId, upTo: number): boolean
@@ -70,12 +77,15 @@ export interface FeedStart {
 
 const BEGIN_AGAIN = 'start again with what there is now (watch with snapshot: true), and forget what you had'
 const PAGE_CHANGES = 1_000
-/** Number of members of a collection that are buffered at a time. */
+/**
+ * How many members of a collection, such as fields of a hash, are buffered at a time while the snapshot is
+ * read.
+ */
 const PAGE_MEMBERS = 256
 
 /**
- * A range of keys that one page of the snapshot covered, and that page's commit point. The feed skips changes
- * of these keys up to that point.
+ * A range of keys that one page of the initial snapshot contained. The page showed the chain's state at seq
+ * `at`. So the feed skips changes of these keys up to `at`: the page already includes them.
  */
 interface Covered {
   /** The last key of the range, or null if the range includes all remaining keys. */
@@ -83,7 +93,10 @@ interface Covered {
   readonly at: number
 }
 
-/** The position of a feed in one chain, and the page that it has read there. */
+/**
+ * Reads the changes of one chain for a watch. It holds the position in the chain's log, and one buffered page
+ * of changes.
+ */
 export class ChainFeed {
   readonly chain: ChainId
   readonly #ports: ChainFeedPorts
@@ -92,21 +105,27 @@ export class ChainFeed {
   #after: Position | null
   #cursor: Key | null = null
   #covered: Covered[] = []
-  /** The commit point of the newest page of the snapshot. */
+  /** The seq at which the latest page of the initial snapshot was read, or -1 before the first page. */
   #lastPageAt = -1
   /** Whether more pages of the snapshot have to be read. */
   #hasPages: boolean
-  /** Collections in the last page whose members have not been delivered yet. */
+  /**
+   * The collections, such as hashes, in the snapshot's latest page whose members have not been delivered yet.
+   */
   #collections: ReadCollection[] = []
   /** Iterator over the members of the first of `#collections`. */
   #members: AsyncIterator<Member, void> | null = null
   asking = false
   /** Whether the chain has been removed, and all of its changes have been read. */
   hasEnded = false
-  /** After a slot move: the other chain whose changes must be delivered before this feed may continue. */
+  /**
+   * Set when keys have moved here from another chain. That chain's older changes must be delivered before
+   * this feed continues, so that each key's changes stay in order.
+   */
   #waitsFor: FeedMove | null = null
   /**
-   * The seq at which a new watch can resume without missing an unhandled change, or null if not known yet.
+   * The seq from which a later watch must start, so that it misses no change that the caller has not handled
+   * yet. Null if it is not known yet.
    */
   position: number | null
 
@@ -122,7 +141,10 @@ export class ChainFeed {
     return this.#after !== null
   }
 
-  /** Whether the feed has its position and its snapshot, so that only changes follow. */
+  /**
+   * Whether the feed has finished starting: it knows its position in the log, and has read the initial
+   * snapshot, if one was requested.
+   */
   get isFollowing(): boolean {
     return this.begun && !this.#inSnapshot
   }
@@ -138,8 +160,9 @@ export class ChainFeed {
   /** Records that the caller has handled all changes that it has taken. */
   markHandled(): void {
     if (this.isEmpty && this.#after !== null && !this.#inSnapshot)
-      // If this feed waits for another chain, a resumed watch must read that entry again, so that it also
-      // waits.
+      // Normally a later watch resumes after the last entry that was read. But if that entry moved keys here,
+      // we may still wait for their old chain. A later watch must then read the entry again, so that it waits
+      // too.
       this.position = this.#after.seq + (this.#waitsFor === null ? 1 : 0)
   }
 
@@ -152,10 +175,10 @@ export class ChainFeed {
   }
 
   /**
-   * Whether all changes up to `upTo`, the seq at which slots left this chain, have been taken.
+   * Whether the caller has taken all changes up to `upTo`, the seq at which slots (groups of keys) moved away
+   * from this chain. The feed of their new chain waits for this.
    *
-   * @throws {StoreError} if a page of the snapshot was read after the move, and so lacked the keys of those
-   * slots.
+   * @throws {StoreError} if a page of the snapshot was read after the move, and so lacked the moved keys.
    */
   hasShown(upTo: number): boolean {
     if (this.#lastPageAt >= upTo)
@@ -178,7 +201,8 @@ export class ChainFeed {
   }
 
   /**
-   * Ends the feed of a removed chain. It keeps a position, which tells a later watch that nothing is missing.
+   * Ends the feed of a chain that was removed from the cluster, and whose last change is at seq `end`. The
+   * feed keeps its position, so that a watch that resumes from it knows that it has missed no change.
    */
   async #endAt(end: number): Promise<void> {
     this.#after ??= { epoch: NO_EPOCH, seq: asSeq(end) }
@@ -219,8 +243,9 @@ export class ChainFeed {
   }
 
   /**
-   * Reads the next page of the snapshot. Each page has its own commit point. The changes are then read from
-   * the earliest commit point, and those that a page already includes are skipped.
+   * Reads the next page of the initial snapshot. The chain goes on committing writes, so each page shows the
+   * state at a different seq. Afterwards the feed reads the changes from the lowest of these seqs, and skips
+   * those that a page already includes.
    */
   async #nextOfSnapshot(): Promise<void> {
     const page = await this.#ports.readPage(this.chain, this.#cursor)
@@ -253,9 +278,11 @@ export class ChainFeed {
   }
 
   /**
-   * Reads the next members of the first pending collection. They are read after the page, so they may be
-   * newer than its commit point. That is harmless: the feed then delivers all changes since that point, which
-   * lead to the same state.
+   * Reads more members, such as the fields of a hash, of the first collection in `#collections`.
+   *
+   * The members are read later than the snapshot's page that listed the collection, so they may be newer than
+   * that page. That is harmless: the feed afterwards delivers all changes since the page, so the caller ends
+   * with the right state.
    */
   async #nextMembers(): Promise<void> {
     const [collection] = this.#collections
@@ -272,7 +299,8 @@ export class ChainFeed {
       }
     } catch (error) {
       this.#members = null
-      // The key holds another type by now. The feed will deliver that change later.
+      // WRONG_TYPE means that the collection has been replaced by a value of another type. Ignore that,
+      // because the feed will deliver the replacement as a change.
       if (!(error instanceof StoreError && error.code === 'WRONG_TYPE')) throw error
     }
     if (items.length < PAGE_MEMBERS) {

@@ -14,8 +14,8 @@ import {
 
 export interface ChangeFeedPorts extends FeedPorts {
   /**
-   * Called when slots move to a chain that is neither followed nor in the map. Default: follow that chain
-   * from its first entry.
+   * Called when keys move to chain `to`, which this feed does not read and the cluster map does not list yet.
+   * Default: read that chain's changes from its first entry.
    */
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
@@ -47,7 +47,7 @@ export class ChangeFeed {
     return this.#find(chain) !== undefined
   }
 
-  /** Follows a chain, unless it is followed already. */
+  /** Starts to read the changes of a chain, unless this feed reads them already. */
   add(start: FeedStart): void {
     if (this.has(start.chain)) return
     const feed = new ChainFeed(start, this.#ports)
@@ -55,7 +55,9 @@ export class ChangeFeed {
     this.#ask(feed)
   }
 
-  /** Follows a chain that was created after this feed began, so that all of its changes are new. */
+  /**
+   * Starts to read a chain from its first entry. This is for a chain that was created after this feed began.
+   */
   addNew(chain: ChainId): void {
     this.add({ chain, fromSeq: 1, snapshot: false })
   }
@@ -64,12 +66,15 @@ export class ChangeFeed {
     this.#feeds = this.#feeds.filter((feed) => feed.chain !== chain)
   }
 
-  /** Whether all changes of a followed chain up to this seq have been taken. */
+  /**
+   * Whether the caller has taken all changes of this chain up to seq `upTo`. False if the feed does not read
+   * that chain.
+   */
   hasShown(chain: ChainId, upTo: number): boolean {
     return this.#find(chain)?.hasShown(upTo) ?? false
   }
 
-  /** Resolves once the feed has a position in every chain. */
+  /** Resolves once the feed knows its starting position in the log of every chain. */
   async ready(): Promise<void> {
     while (!this.#closed && this.#error === null && !this.#feeds.every((feed) => feed.begun))
       await this.#news()
@@ -95,8 +100,9 @@ export class ChangeFeed {
         this.close()
         throw this.#error
       }
-      // Follow a new chain at once. If we waited until it has copied many keys, its first entries would no
-      // longer be kept.
+      // Start to read a new chain as soon as the map lists it. A chain keeps only its recent entries, and a
+      // new chain soon copies many keys from other chains. If we started later, its first entries would be
+      // gone.
       if (this.#feeds.every((feed) => feed.isFollowing))
         for (const chain of this.#ports.map.chains) this.addNew(chain)
       for (const feed of this.#feeds) if (!feed.asking && !feed.hasEnded) this.#ask(feed)
@@ -149,7 +155,8 @@ export class ChangeFeed {
           return
         }
         await this.#ports.pause()
-        // Slots moved while the feed was starting, perhaps to a chain that it does not follow yet.
+        // Keys have moved between chains while the feed was starting, perhaps to a chain that it does not
+        // read yet. So add every chain of the current map.
         if (error.code === 'WRONG_CHAIN' && !feed.isFollowing)
           for (const chain of this.#ports.map.chains)
             this.add({ chain, fromSeq: null, snapshot: this.#snapshot })

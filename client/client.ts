@@ -70,7 +70,7 @@ export class Client {
   readonly #engine: Engine
   readonly #calls: Calls
 
-  /** Use `connect`. */
+  /** Applications do not call this constructor. They get a client from `connect`. */
   constructor(options: { engine: Engine; timeoutMs: number; readPolicy: ReadPolicy }) {
     this.#engine = options.engine
     this.#calls = new Calls(options)
@@ -368,8 +368,8 @@ export class Client {
   }
 
   /**
-   * Lets the command line send Redis commands for one key. Applications cannot call it: they import this
-   * class only as a type.
+   * Returns an object that sends Redis commands for one key. It exists for the `catenary` command-line tool.
+   * Applications cannot call this static method, because the package exports the class only as a type.
    */
   static commandsOn(client: Client, key: Bytes): KeyCommands {
     return client.#commandsOn(key)

@@ -134,7 +134,8 @@ function dialler(options: ConnectOptions): OpenTransport {
   if (tls !== undefined && transport !== 'tcp')
     throw badArgument('tls is for tcp: over nats, ask the broker for it (nats://host:port?ca=FILE)')
   const security = { ...proof, ...(tls !== undefined && { tls }) }
-  // An idle client keeps a link open for map updates. That link must not keep the process from exiting.
+  // An idle client keeps one connection open, to receive updates of the cluster map. `unref` lets the process
+  // exit although that connection is open.
   return (events) => openClientTransport({ transport, self, cluster, events, unref: true, ...security })
 }
 
@@ -146,8 +147,8 @@ export async function connectOver(options: ConnectOptions, open: OpenTransport):
 }
 
 /**
- * Starts the engine that a `Client` wraps. A load generator uses the engine directly, to avoid a promise per
- * operation.
+ * Starts an `Engine`, the callback-based layer below `Client`. A load generator uses the engine directly, to
+ * avoid the cost of a promise per operation.
  */
 export async function startEngine(options: ConnectOptions, open = dialler(options)): Promise<Engine> {
   const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits } = options
@@ -206,8 +207,8 @@ function proofOf({ user, password, transport = 'tcp' }: ConnectOptions): { crede
 }
 
 /**
- * Maps bootstrap servers to their addresses. Their ids are not known yet, so the transport calls them
- * `@host:port`.
+ * Parses the `servers` option into a map from peer name to address. The servers' ids are not known yet, so
+ * each is named `@host:port`.
  */
 function addressesOf(servers: readonly string[]): Map<string, Address> {
   return new Map(servers.map((server) => [`@${server}`, toAddress(server)]))

@@ -29,14 +29,15 @@ export interface Waiter {
   failed(error: StoreError): void
 }
 
-/** One timer serves all timeouts, so each may be late by this much. */
+/** Interval of the one timer that checks all timeouts. So a timeout may fire up to this much late. */
 const TICK_MS = 20
 /** How often an idle client checks whether it should request a map. */
 const SLOW_TICK_MS = 700
 
 /**
- * Runs the client's core: carries its messages over a transport, gives it the time, and settles promises. All
- * requests issued in one iteration of the event loop are batched into one payload per server.
+ * Connects the client's state machine (`core/`) to the outside: it sends the messages, supplies the time, and
+ * reports each operation's result. All requests that are issued in one iteration of the event loop are sent
+ * as one batch per server.
  */
 export class Engine implements ClientOutbox {
   readonly loop: EventLoop
@@ -45,7 +46,9 @@ export class Engine implements ClientOutbox {
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
   readonly #waiters = new ShortLivedMap<RequestId, Waiter>()
-  /** Messages of this iteration by server. */
+  /**
+   * The messages for each server that will be sent together at the end of this iteration of the event loop.
+   */
   readonly #batches = new Map<string, ClientMessage[]>()
   #nextId = 1
   #isSendPlanned = false
@@ -53,7 +56,7 @@ export class Engine implements ClientOutbox {
   #ticker: Timer | null = null
   #slowTicker: Timer | null = null
   readonly #sleep: SleepWatch | null
-  /** Peers for which the transport did not take a message. */
+  /** Peers for which `transport.send` has returned false, and so has dropped our messages. */
   #refused: string[] = []
   /** Why the last connection ended or could not be made. */
   lastFailure: Error | undefined = undefined
@@ -74,7 +77,7 @@ export class Engine implements ClientOutbox {
     this.#bootstrap = options.bootstrap
   }
 
-  /** Handlers for the transport that `start` gets. */
+  /** The event handlers with which the caller must open the transport that it then passes to `start`. */
   get events(): TransportEvents {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
@@ -104,7 +107,8 @@ export class Engine implements ClientOutbox {
   }
 
   /**
-   * Returns the time. If the machine was suspended since the last call, the core first gets a `slept` event.
+   * Returns the monotonic time. If the machine was suspended since the last call, this first sends a `slept`
+   * event to the client's state machine, which then empties its read cache.
    */
   #now(): Millis {
     const nowMs = asMillis(this.loop.timers.nowMs())
@@ -112,7 +116,7 @@ export class Engine implements ClientOutbox {
     return nowMs
   }
 
-  /** The cluster with which this client began; null before the first map. */
+  /** The id of the cluster that this client uses, or null while it is not known yet. */
   get clusterId(): string | null {
     return this.#state.routing.clusterId
   }
@@ -143,7 +147,7 @@ export class Engine implements ClientOutbox {
     return this.#state.routing.lastMoveOf(chain)
   }
 
-  /** Returns the chain that has a key by the newest map; null if none has. */
+  /** Returns the chain that stores a key according to the newest cluster map, or null if there is none. */
   chainOf(key: Key): ChainId | null {
     return this.#state.routing.chainOfSlot(slotOf(key))
   }
@@ -152,7 +156,10 @@ export class Engine implements ClientOutbox {
     return asRequestId(this.#nextId++)
   }
 
-  /** Answers a strong read of one key from memory; null if it must be submitted. */
+  /**
+   * Answers a strong read of one key from the client's cache. Returns null on a miss; the caller must then
+   * submit the read.
+   */
   cached(key: Key): OperationResult | null {
     return this.#sleep === null ? null : cachedAnswer(this.#state, key, this.#now(), this)
   }
@@ -193,10 +200,13 @@ export class Engine implements ClientOutbox {
     this.#transport?.setAddress(server, address)
   }
 
-  /** Closes the link to a bootstrap peer. Its next use dials again. */
+  /**
+   * Closes the connection to a bootstrap peer (an address given to `connect`). The address is kept, so the
+   * next message to it connects again.
+   */
   release(peer: string): void {
     const address = this.#bootstrap.get(peer)
-    if (address === undefined) return // with nats the peer is the server itself, so keep the link
+    if (address === undefined) return // with nats, servers have no separate bootstrap link
     this.#transport?.setAddress(peer, null)
     this.#transport?.setAddress(peer, address)
   }
@@ -243,8 +253,8 @@ export class Engine implements ClientOutbox {
   }
 
   /**
-   * Fails `start` if it is still waiting. After the start, a refusal counts as a broken link, because other
-   * servers may still work.
+   * Handles a server that has refused our login or our protocol version. If `start` is still waiting, it
+   * fails. Later, a refusal is treated like a broken connection, because other servers may still accept us.
    */
   #onRefused(reason: string, code: Refusal): void {
     const waiting = this.#whenReady

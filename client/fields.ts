@@ -49,7 +49,10 @@ export function mismatchOf(given: unknown, fields: Fields<Record<string, unknown
   return null
 }
 
-/** Builds the `Fields` for settings that are all numbers, from their defaults. */
+/**
+ * Builds the `Fields` (the allowed names and kinds) for an options object whose values are all numbers. The
+ * names are those of `defaults`.
+ */
 export const numbersLike = <Given extends object>(defaults: Given): Fields<Given> =>
   Object.fromEntries(Object.keys(defaults).map((name) => [name, ['number']])) as unknown as Fields<Given>
 

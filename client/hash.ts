@@ -28,7 +28,7 @@ const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a nam
 export class Hash {
   readonly #commands: KeyCommands
 
-  /** Use `client.hash`. */
+  /** Applications do not call this constructor. They call `client.hash(key)`. */
   constructor(commands: KeyCommands) {
     this.#commands = commands
   }

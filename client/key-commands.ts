@@ -38,7 +38,12 @@ export class KeyCommands {
     return this.#valueIn(reply, 'BAD_ARGUMENT')
   }
 
-  /** @param refusal - the code of the error for a wrong argument. @returns the reply to the last command. */
+  /**
+   * Runs Redis commands that change the key, in one atomic step.
+   *
+   * @param refusal - the error code to throw if the server rejects an argument.
+   * @returns the reply to the last command.
+   */
   async write(
     commands: readonly KeyCommand[],
     options: CallOptions,
@@ -54,7 +59,12 @@ export class KeyCommands {
     return [command, this.#key, ...args]
   }
 
-  /** @throws {StoreError} the reply is an error. */
+  /**
+   * Decodes a Redis reply.
+   *
+   * @throws {StoreError} if the reply is an error. Its code is `WRONG_TYPE` if the key holds another type,
+   * and otherwise `refusal`.
+   */
   #valueIn(reply: Uint8Array | undefined, refusal: ErrorCode): unknown {
     const value = readReply(reply ?? new Uint8Array(), ownBytes)
     if (!(value instanceof ErrorReply)) return value

@@ -46,7 +46,10 @@ export const numberOf = (result: WriteResult): number =>
 export const refusalOf = (result: OperationResult): StoreError | null =>
   result.type === 'refused' ? new StoreError(result.code, result.message) : null
 
-/** Returns the error for a read that found a collection where it needs a plain value; null: there is none. */
+/**
+ * Returns an error if a read of plain values has found a collection, such as a hash, under one of the keys.
+ * Otherwise returns null.
+ */
 export function collectionIn(result: OperationResult, keys: readonly Key[]): StoreError | null {
   if (result.type !== 'values') return null
   const index = result.values.findIndex((found) => found !== null && isRoot(found.value))

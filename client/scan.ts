@@ -20,7 +20,10 @@ const MOVE_PAUSE_MS = 20
 
 type Page = ReadResult & { type: 'page' }
 
-/** The key after which the next page begins. */
+/**
+ * Returns the key after which the next page of a scan begins: the page's last key or, if the page is empty,
+ * the last key that the server has skipped.
+ */
 export const endOfPage = ({ keys, skippedTo }: Page): Key | null => keys.at(-1) ?? skippedTo ?? null
 
 /**
@@ -97,15 +100,18 @@ async function* mergeScans(
 export interface ScanMap {
   readonly chains: readonly ChainId[]
   lastMoveOf(chain: ChainId): number
-  /** Returns the last seq at which a removed chain may have changes, or null if the chain was not removed. */
+  /**
+   * For a chain that was removed from the cluster, returns the seq at which its changes end. Returns null for
+   * any other chain.
+   */
   endOf(chain: ChainId): number | null
 }
 
 /**
- * Scans all chains, even while slots move between them. Each page request names the chain's last slot move in
- * our map, and the chain refuses the request if its slots have changed since. The scan then restarts with the
- * newer map, after the last key that it returned. Otherwise it would miss keys that moved to a chain that it
- * had already read.
+ * Scans all chains, even while slots (groups of keys) move between them. A plain scan would miss keys that
+ * move to a chain that it has already read. So each page request names the last move of that chain that we
+ * know, and the chain refuses the request if there was another move since. The scan then restarts with the
+ * newer map, after the last key that it returned.
  *
  * @param options.from - the scan begins after this key. Default: at the first key.
  * @param options.patienceMs - the scan fails if its requests are refused for this long.

@@ -25,5 +25,8 @@ export class SleepWatch {
   }
 }
 
-/** A shorter suspension need not be detected: the client's safety margin on each delegation covers it. */
+/**
+ * A suspension of the machine that is shorter than this is ignored. That is safe for the read cache, because
+ * the client ends each lease on a cached key early, by a larger margin.
+ */
 const UNNOTICED_MS = 50

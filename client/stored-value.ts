@@ -15,8 +15,8 @@ export class StoredValue {
   /** Number of the write that stored it. It grows with every write of the key, even after a delete. */
   readonly version: number
   /**
-   * False if the write is not committed yet and may still be lost. Only reads that are not strong can return
-   * that (trap 19).
+   * False if the write is not committed yet, and may still be lost if the head fails. Only eventual and
+   * bounded reads can return such a value (PROTOCOL, trap 19).
    */
   readonly committed: boolean
   readonly #expiresAtWallMs: number

@@ -1,4 +1,4 @@
-/** The changefeed for callers of the native client. */
+/** Implements `client.watch`: a stream of the committed changes of keys. */
 import { isRoot } from '../protocol/collections.ts'
 import { asMillis } from '../protocol/ids.ts'
 import type { FeedItem, FeedPorts, FeedStart } from './chain-feed.ts'
@@ -6,8 +6,8 @@ import { ChangeFeed } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
 
 /**
- * How long a replica may hold a request while its chain has no changes. A dead replica is detected one second
- * after that.
+ * How long a replica may hold a watch's request while its chain has no changes (long polling). If there is
+ * still no reply one second later, the replica counts as dead.
  */
 const WAIT_MS = asMillis(2_000)
 const EMPTY = new Uint8Array()
@@ -23,8 +23,8 @@ export class Change {
    */
   readonly seq: number
   /**
-   * Epoch of the chain at that write, or 0 in a snapshot. A seq is reused, with another epoch, only after an
-   * operator has reset the chain.
+   * The chain's epoch (configuration number) at this write, or 0 for an item of the initial snapshot. After
+   * an operator has reset the chain, two different writes may have the same seq. Their epochs then differ.
    */
   readonly epoch: number
   /** The key read as UTF-8. */
@@ -37,8 +37,11 @@ export class Change {
   /** The type of the key; null: it was deleted, or has expired. */
   readonly type: ValueType | null
   /**
-   * The new value of the key or field, or the new score of a member. Null if it was deleted or has expired.
-   * If the value is empty and `field` is null, a collection got a new time to live.
+   * The new value of the key or of the hash field, or the new score of a sorted set's member. Null if it was
+   * deleted or has expired.
+   *
+   * For a collection, a change with an empty value and a null `field` means that its time to live has
+   * changed.
    */
   readonly value: Uint8Array | null
   /** True if this is part of the initial snapshot (`snapshot: true`), rather than a new change. */
@@ -93,7 +96,7 @@ export class Change {
 export class Watch implements AsyncIterableIterator<Change, void, void> {
   readonly #feed: ChangeFeed
 
-  /** Use `client.watch`. */
+  /** Applications do not call this constructor. They call `client.watch`. */
   constructor(starts: readonly FeedStart[], ports: Omit<FeedPorts, 'waitMs'>) {
     this.#feed = new ChangeFeed(starts, { waitMs: WAIT_MS, ...ports })
   }
@@ -110,9 +113,11 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
   }
 
   /**
-   * The position for a later watch: pass it as `fromSeq`. The last returned change counts as handled when the
-   * next one is asked for. It may be delivered again with its whole transaction, so use `chain` and `seq` to
-   * drop duplicates. Chains with an unfinished snapshot are missing.
+   * The position that this watch has reached in each chain. Pass it as `fromSeq` to resume in a later watch.
+   *
+   * A change counts as handled only when the next one is requested. So the later watch may deliver the last
+   * change again, together with the rest of its transaction. Use `chain` and `seq` to drop duplicates. A
+   * chain whose initial snapshot is unfinished has no position.
    */
   get positions(): Readonly<Record<string, number>> {
     return this.#feed.positions

@@ -4,7 +4,11 @@ import { CoordinatorError } from './errors.ts'
 
 const PORT_DEFAULT = 2181
 
-/** Reads a connect string or a list: `h`, `h:p`, `[::1]:p`, and a chroot after the last address. */
+/**
+ * Parses the coordinators' addresses, given as a list or as one comma-separated string. An address is `host`,
+ * `host:port` or `[::1]:port`. The last one may be followed by a chroot (a prefix for all paths), such as
+ * `/app`.
+ */
 export function parseServers(servers: string | readonly string[]): {
   readonly addresses: readonly Address[]
   readonly chroot: string
@@ -26,7 +30,10 @@ export function parseServers(servers: string | readonly string[]): {
   return { addresses, chroot: normalizedChroot(chroot) }
 }
 
-/** `/app/` and `/app` mean `/app`; `/` means no chroot. */
+/**
+ * Normalizes a chroot, the prefix of all of a client's paths. `/app/` and `/app` both mean `/app`, and `/`
+ * means no prefix.
+ */
 export function normalizedChroot(chroot: string): string {
   const trimmed = chroot.replace(/\/+$/, '')
   if (trimmed !== '' && !trimmed.startsWith('/')) {

@@ -45,8 +45,8 @@ export interface WatchEvent {
 export type WatchCallback = (event: WatchEvent) => void
 export interface WatchOption {
   /**
-   * Called once at the next change, even if that happens while disconnected; never if the session expires
-   * first.
+   * A one-shot watch. It is called once, at the next change of what was read, even if the change happens
+   * while the client is disconnected. It is never called if the session expires first.
    */
   readonly watch?: WatchCallback
 }
@@ -64,11 +64,14 @@ export interface CreateOptions {
    * parent.
    */
   readonly sequential?: boolean
-  /** Whether the ensemble deletes the znode some time after its last child was deleted. */
+  /**
+   * Whether to create a container: a znode that the coordinators delete some time after its last child was
+   * deleted.
+   */
   readonly container?: boolean
   /**
-   * The ensemble deletes the znode if it has no children and was not written for this long. Range: 1 to 2^40
-   * - 1.
+   * Time to live, from 1 to 2^40 - 1. The coordinators delete the znode if it has no children and was not
+   * written for this long.
    */
   readonly ttlMs?: number
   /** The znode's ACL. It inherits nothing from its parent. Default: the client's `acl` option. */
@@ -99,7 +102,10 @@ export type MultiStep =
   | { readonly type: 'setData'; readonly path: string; readonly data: ZnodeData; readonly version?: number }
   | { readonly type: 'check'; readonly path: string; readonly version: number }
 
-/** The result of one step: the path that was created, the new Stat, or null. */
+/**
+ * The result of one step of a `multi` transaction: the path that was created, the znode's new metadata
+ * (`Stat`), or null.
+ */
 export type MultiStepResult = { readonly path: string } | { readonly stat: Stat } | null
 
 export interface Reconfiguration {
@@ -111,9 +117,9 @@ export interface Reconfiguration {
 export interface SessionInfo {
   /** The session's id, or 0n if there is no session yet. */
   readonly sessionId: bigint
-  /** The timeout that the ensemble has granted. */
+  /** The session timeout that the coordinators have granted. It may differ from the requested one. */
   readonly timeoutMs: number
-  /** The newest change of the tree that this session has seen. */
+  /** The zxid (ZooKeeper's transaction number) of the newest change that this session has seen. */
   readonly lastZxid: number
 }
 
@@ -152,11 +158,16 @@ export interface CoordinatorClient {
    * @throws {CoordinatorError} `NO_NODE`, `BAD_VERSION`, `NOT_EMPTY`.
    */
   delete(path: string, version?: number): Promise<void>
-  /** @returns the Stat, or null if there is no such znode; `watch` is then called when it is created. */
+  /**
+   * Checks whether a znode exists.
+   *
+   * @returns its metadata, or null if there is no such znode. In that case `watch` is called when the znode
+   * is created.
+   */
   exists(path: string, options?: WatchOption): Promise<Stat | null>
   /**
-   * Reads a znode at the member that this session is connected to. The result is never older than what this
-   * session has seen, but may miss recent writes of other clients. Call `sync` first to see those too.
+   * Reads a znode at the coordinator that this session is connected to. The result is never older than what
+   * this session has seen, but may miss recent writes of other clients. Call `sync` first to see those too.
    *
    * @throws {CoordinatorError} `NO_NODE`; no watch is set then.
    */
@@ -168,7 +179,11 @@ export interface CoordinatorClient {
    * @throws {CoordinatorError} `NO_NODE`, `BAD_VERSION`.
    */
   setData(path: string, data: ZnodeData, version?: number): Promise<Stat>
-  /** @throws {CoordinatorError} `NO_NODE`; no watch is set then. */
+  /**
+   * Returns the names of a znode's children.
+   *
+   * @throws {CoordinatorError} `NO_NODE` if the znode does not exist. No watch is set then.
+   */
   getChildren(path: string, options?: WatchOption): Promise<readonly string[]>
   /**
    * Changes the members of the ensemble. Resolves when the new members have caught up and vote, and the
@@ -185,7 +200,8 @@ export interface CoordinatorClient {
    */
   reconfig(change: Reconfiguration): Promise<Znode>
   /**
-   * Resolves when the connected member has every write that was acknowledged to any client before the call.
+   * Resolves when the coordinator that we are connected to has every write that was acknowledged to any
+   * client before this call. A read after it sees those writes.
    */
   sync(path?: string): Promise<void>
   /**
@@ -226,8 +242,8 @@ export interface CoordinatorClient {
   getAllChildrenNumber(path: string): Promise<number>
 
   /**
-   * Calls back with the data now and after every change; null if there is no such znode. It may skip states,
-   * but never the last.
+   * Calls `deliver` with the znode now and after every change, or with null if there is no such znode. If
+   * changes follow each other quickly, some may be skipped, but the latest state is always delivered.
    */
   watchData(path: string, deliver: (znode: Znode | null) => void): Stop
   /**
@@ -252,7 +268,10 @@ export interface CoordinatorClient {
 
   readonly state: CoordinatorState
   readonly session: SessionInfo
-  /** The clock and the ids that recipes use, so that they also run in the simulator. */
+  /**
+   * Timers and a generator of unique ids. Recipes, such as locks and elections, use these instead of Node's
+   * own, so that they also run in the simulator.
+   */
   readonly platform: Pick<SessionPlatform, 'timers' | 'uniqueId'>
   /** Opens a new session after the old one expired. */
   renew(): void

@@ -18,7 +18,10 @@ export class AuthList {
   #sent: Entry[] = []
 
   /**
-   * @param isOpen - whether the caller sends the request now. Otherwise it is sent when a connection opens.
+   * Adds a login. Returns its auth request, and a promise for the server's answer.
+   *
+   * @param isOpen - whether a connection is open, so that the caller sends the request now. Otherwise it is
+   * sent when a connection opens.
    */
   add(
     shown: { readonly scheme: string; readonly auth: Uint8Array },
@@ -33,13 +36,16 @@ export class AuthList {
     return { request, done }
   }
 
-  /** Requests for all identities, for a new connection. */
+  /** Returns an auth request for each of the client's logins, to be sent on a new connection. */
   requests(): readonly RequestOf<'auth'>[] {
     this.#sent = []
     return this.rest()
   }
 
-  /** Returns requests for the identities that were added since the last call of `requests`. */
+  /**
+   * Returns the auth requests for the logins that were added while the connection was opening, after
+   * `requests` was called.
+   */
   rest(): readonly RequestOf<'auth'>[] {
     const rest = this.#entries.filter((entry) => !this.#sent.includes(entry))
     this.#sent.push(...rest)
@@ -58,7 +64,10 @@ export class AuthList {
     entry.onFail(errorOf(err, `addAuth ${entry.request.scheme}`))
   }
 
-  /** Fails all auth requests that wait for a reply. The identities are kept for the next session. */
+  /**
+   * Fails all auth requests that wait for a reply. The logins themselves are kept, and are sent again in the
+   * next session.
+   */
   failAll(error: CoordinatorError): void {
     for (const { onFail } of this.#entries) onFail(error) // no effect on a promise that is already settled
   }

@@ -7,7 +7,7 @@ import type { Link, SessionPlatform } from './platform.ts'
 
 export interface ConnectionEvents {
   /**
-   * The member has answered the ConnectRequest. A `timeoutMs` of 0 or less means that the session has
+   * The coordinator has answered the ConnectRequest. A `timeoutMs` of 0 or less means that the session has
    * expired.
    */
   onOpen(response: ConnectResponse): void
@@ -19,7 +19,7 @@ export interface ConnectionEvents {
 /** Longest reply. It may exceed the limit for requests, because a list of children can be long. */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
-/** One connection to one member, from dialling to closing. A malformed packet closes it. */
+/** One connection to one coordinator, from connecting to closing. A malformed packet closes it. */
 export class MemberConnection {
   readonly #link: Link
   readonly #timers: Timers
@@ -36,9 +36,12 @@ export class MemberConnection {
     readonly platform: SessionPlatform
     readonly address: Address
     readonly request: ConnectRequest
-    /** Packets that follow the ConnectRequest at once. */
+    /**
+     * Returns the packets to send right after the ConnectRequest, without waiting for its reply: the client's
+     * logins.
+     */
     readonly introduction: () => readonly Uint8Array[]
-    /** Time for the dial and the first answer together. */
+    /** Timeout for connecting and for receiving the reply to the ConnectRequest, together. */
     readonly openTimeoutMs: number
     readonly events: ConnectionEvents
   }) {

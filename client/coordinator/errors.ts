@@ -25,17 +25,21 @@ const COORDINATOR_ERRORS = {
   UNIMPLEMENTED: { zk: 'Unimplemented', outcome: 'definite' },
   QUOTA_EXCEEDED: { zk: 'QuotaExceeded', outcome: 'definite' },
   THROTTLED: { zk: 'ThrottledOp', outcome: 'definite' },
-  /** `reconfig`: another change is under way, or too few of the future members can be reached. */
+  /**
+   * Errors of `reconfig`, which adds or removes coordinators: another such change is in progress, or too few
+   * of the future coordinators can be reached.
+   */
   RECONFIG_IN_PROGRESS: { zk: 'ReconfigInProgress', outcome: 'definite' },
   NEW_CONFIG_NO_QUORUM: { zk: 'NewConfigNoQuorum', outcome: 'indefinite' },
   NOT_READ_ONLY: { zk: 'NotReadOnly', outcome: 'definite' },
   SESSION_MOVED: { zk: 'SessionMoved', outcome: 'definite' },
-  /** Another operation of its multi failed, so this one was not carried out. */
+  /** This operation was not carried out, because another operation of the same `multi` transaction failed. */
   RUNTIME_INCONSISTENCY: { zk: 'RuntimeInconsistency', outcome: 'definite' },
   /** The session is over and its ephemeral znodes are gone. */
   SESSION_EXPIRED: { zk: 'SessionExpired', outcome: 'definite' },
   /**
-   * The connection broke before the reply, or no member could be reached at all (then `outcome` is definite).
+   * The connection broke before the reply. The code is also used if no coordinator could be reached at all;
+   * the request was then never sent, so `outcome` is definite.
    */
   CONNECTION_LOSS: { zk: 'ConnectionLoss', outcome: 'indefinite' },
   /** `close` was called. If the request was already waiting for its reply, `outcome` is indefinite. */
@@ -57,7 +61,7 @@ for (const code of codes) {
 export class CoordinatorError extends Error {
   readonly code: CoordinatorErrorCode
   readonly outcome: 'definite' | 'indefinite'
-  /** The index of the operation that failed in a multi. */
+  /** If a `multi` transaction failed, the index of the operation that caused the failure. */
   readonly index: number | null
 
   constructor(

@@ -16,7 +16,10 @@ export function keepReading<Value>(options: {
   let stopped = false
   let reading = false
   let again = false
-  /** Whether the last read failed, or its watch was lost with the session. */
+  /**
+   * Whether the value must be read again, because the last read failed or its watch was lost when the session
+   * expired.
+   */
   let owed = false
 
   const start = (): void => {

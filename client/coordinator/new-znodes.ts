@@ -4,7 +4,7 @@ import type { Acl } from '../../protocol/zookeeper/records.ts'
 import type { CreateOptions } from './api.ts'
 import { CoordinatorError } from './errors.ts'
 
-/** ZooKeeper's OPEN_ACL_UNSAFE. */
+/** The access list that lets everybody do everything. ZooKeeper calls it OPEN_ACL_UNSAFE. */
 export const EVERYBODY: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'world', id: 'anyone' } }]
 
 type CreateOp = Extract<MultiOp, { readonly type: 'create' | 'createContainer' | 'createTTL' }>

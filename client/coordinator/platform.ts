@@ -3,7 +3,7 @@ import type { Address } from '../../protocol/transport.ts'
 
 /** Events of a link. They come from the event loop, never from inside `dial`, `write` or `destroy`. */
 export interface LinkEvents {
-  /** The link is open: from now on `write` reaches the member. */
+  /** The connection is open: from now on `write` reaches the coordinator. */
   onConnect(): void
   /** Delivers bytes in order. Chunks may be split at any position. */
   onData(chunk: Uint8Array): void
@@ -11,7 +11,7 @@ export interface LinkEvents {
   onClose(reason: string): void
 }
 
-/** One stream of bytes to one member. */
+/** A byte stream to one coordinator: a socket, or its simulated counterpart. */
 export interface Link {
   write(bytes: Uint8Array): void
   /** Ends the link at once. Unsent bytes may be lost. Idempotent. */

@@ -34,7 +34,8 @@ const NOTHING = new Uint8Array(0)
 const encoder = new TextEncoder()
 
 /**
- * Like `coordinator`, but with the clock, random numbers and network of `platform`. It does not need Node.js.
+ * Opens a session like the function `coordinator`, but takes the clock, random numbers and network from
+ * `platform`. So it also runs without Node.js, for example in the simulator.
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` cannot be read.
  */
@@ -49,7 +50,8 @@ export function coordinatorOver(options: CoordinatorOptions, platform: SessionPl
     chroot: prefix,
   })
   const client = new SessionClient({ session, chroot: prefix, acl: options.acl ?? EVERYBODY, platform })
-  // Ignore errors here: requests that need the identity fail as well.
+  // A failed login is ignored here. The application still notices it, because the requests that need the
+  // login fail too.
   for (const { scheme, auth } of options.auth ?? []) client.addAuth(scheme, auth).catch(() => {})
   return client
 }
@@ -92,7 +94,10 @@ class SessionClient implements CoordinatorClient {
     return this.#session.close()
   }
 
-  /** Deliberately not `async`: its promise would settle a moment later, after those of later requests. */
+  /**
+   * This method is deliberately not `async`. Promises must settle in the order of the requests, and an
+   * `async` wrapper would delay this one until after those of later requests.
+   */
   create(path: string, data: ZnodeData, options: CreateOptions = {}): Promise<string> {
     try {
       checkFields('create', options, CREATE)
@@ -151,7 +156,10 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
-  /** Prepares a one-shot watch. The server need not be told if a persistent watch already covers the path. */
+  /**
+   * Prepares the one-shot watch of a read. If the path already has a persistent watch, the read sets no watch
+   * at the server, because the persistent watch's events can fire this one too.
+   */
   #watching(path: string, options: WatchOption) {
     checkFields(`reading ${path}`, options, WATCH)
     const { watch } = options
@@ -211,7 +219,7 @@ class SessionClient implements CoordinatorClient {
     const full = this.#serverPath(path)
     const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
-    const callback: WatchCallback = (event) => deliver(event) // if added twice, it is called twice
+    const callback: WatchCallback = (event) => deliver(event) // a set keeps each wrapper, even of one callback
     const isCovered = () => watches.isCovered(full, ['persistentRecursive'])
     const atServer = isCovered() ? 'persistentRecursive' : kind
     const answered = watches.begin(kind, full)
@@ -235,7 +243,7 @@ class SessionClient implements CoordinatorClient {
         },
       )
     } finally {
-      answered() // the connection may have broken
+      answered() // if the connection broke, neither callback above has run
     }
   }
 
@@ -244,7 +252,7 @@ class SessionClient implements CoordinatorClient {
    * which we ignore.
    */
   #forgetWatch(kind: StayingKind, path: string): void {
-    if (this.state !== 'connected') return // the next connection will not restore it
+    if (this.state !== 'connected') return // the server forgets watches with the connection
     const { watches } = this.#session
     const forgotten = kind === 'persistentRecursive' ? watches.leave(path) : () => {}
     const ask = (type: 'addWatch' | 'removeWatches', request: object) =>
@@ -254,7 +262,8 @@ class SessionClient implements CoordinatorClient {
           forgotten()
           if (!isCoordinatorError(error)) this.platform.onBug(error)
         })
-    // Other watches of this path relied on the removed one.
+    // The other watches of this path got their events through the watch that is being removed. So they must
+    // now be registered at the server themselves.
     if (watches.isCovered(path, ['persistent']))
       void ask('addWatch', { path, mode: ADD_WATCH_MODES.persistent })
     else this.#session.watchAgain(path)
@@ -304,7 +313,8 @@ class SessionClient implements CoordinatorClient {
         } catch (error) {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
         }
-        // If the znode was created in between, loop and read it. Setting the same watch again is harmless.
+        // The znode is missing, so watch for its creation with `exists`. If it was created since `getData`,
+        // loop and read it. Setting the same watch twice is harmless.
         if ((await this.exists(path, { watch })) === null) return null
       }
     }
@@ -374,7 +384,8 @@ class SessionClient implements CoordinatorClient {
 }
 
 /**
- * Throws the error of the step that failed. Steps before it have code 0, those after it RuntimeInconsistency.
+ * If a `multi` transaction has failed, throws the error of the step that caused the failure. The server
+ * reports code 0 for the steps before that one, and RuntimeInconsistency for the steps after it.
  */
 function throwFailure(results: readonly MultiResult[], what: string): void {
   const failed = results.map((result) => (result.type === 'error' ? result.err : null))

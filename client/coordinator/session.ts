@@ -1,6 +1,7 @@
 /**
- * One ZooKeeper session over several connections. It decides when to ping, when to give up a member, and what
- * a lost connection means for requests. `session-client.ts` knows what the requests mean.
+ * Keeps one ZooKeeper session alive across reconnections. It decides when to ping, when to switch to another
+ * coordinator, and which requests fail when a connection is lost. The individual operations, such as
+ * `create`, are in `session-client.ts`.
  */
 import { addressText } from '../../protocol/address.ts'
 import type { Timer } from '../../protocol/timers.ts'
@@ -31,7 +32,9 @@ import { type WatchPortion, WatchTable } from './watch-table.ts'
 interface Exchange {
   readonly xid: number
   readonly request: Request
-  /** Throws a `JuteError` if the body cannot be read. */
+  /**
+   * Handles the server's reply: its error code and its body. Throws a `JuteError` if the body is malformed.
+   */
   readonly onReply: (err: number, body: JuteReader) => void
   readonly onFail: (error: CoordinatorError) => void
 }
@@ -80,7 +83,7 @@ export class CoordinatorSession {
     this.#askedTimeoutMs = options.sessionTimeoutMs
     this.#timeoutMs = options.sessionTimeoutMs
     this.#renewExpired = options.renewExpired
-    // Start with a random member, which spreads the clients over the ensemble.
+    // Start with a random address, so that the clients are spread over all coordinators.
     this.#nextAddress = Math.floor(this.#platform.random() * options.addresses.length)
     this.#dial()
   }
@@ -99,8 +102,8 @@ export class CoordinatorSession {
   }
 
   /**
-   * Sends a request, or queues it until a connection opens. A queued request fails after every member has
-   * been tried without success.
+   * Sends a request, or queues it until a connection opens. A queued request fails once the client has tried
+   * to connect to every coordinator without success.
    *
    * @param onError - may turn an error of the server into a result. It is called in the order of replies,
    * like `onResult`.
@@ -227,9 +230,9 @@ export class CoordinatorSession {
   }
 
   /**
-   * Timeout for opening a connection. At first it is short enough to try every member within one session
-   * timeout. But opening a session needs a write by the ensemble, which may take longer on a slow network. So
-   * the timeout doubles after each failed round, up to the whole session timeout.
+   * Timeout for opening a connection. At first it is short enough to try every coordinator within one session
+   * timeout. But opening a session is a replicated write, which may take longer on a slow network. So the
+   * timeout doubles each time that all coordinators have failed, up to the whole session timeout.
    */
   get #openTimeoutMs(): number {
     const count = this.#addresses.length
@@ -250,7 +253,8 @@ export class CoordinatorSession {
     this.#heartbeat?.cancel()
     this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () => this.#beat())
     for (const request of this.#auths.rest()) this.#connection?.send(encodeRequest(XIDS.auth, request))
-    // Restore the watches first. No reply may reflect a change before its watch has fired.
+    // Register the watches on the new connection before the waiting requests are sent. ZooKeeper promises
+    // that a client gets a watch's event before any reply that shows the change.
     for (const portion of this.watches.portions(SET_WATCHES_BYTES_MAX)) this.#setWatches(portion)
     const waiting = this.#waiting
     this.#waiting = []
@@ -268,8 +272,8 @@ export class CoordinatorSession {
   }
 
   /**
-   * Registers this path's watches at the server, because the persistent watch that covered them was removed.
-   * The server then reports the changes that they have missed.
+   * Registers this path's watches at the server. Until now they got their events through a persistent watch
+   * on the same path, which has been removed. The server then reports the changes that they have missed.
    */
   watchAgain(path: string): void {
     const portion = this.#isOpen ? this.watches.portionOf(path) : null
@@ -289,7 +293,7 @@ export class CoordinatorSession {
     if (this.#state === 'closed' || this.#state === 'expired') return
     if (wasOpen) this.#setState('disconnected')
     this.#failures += 1
-    // Try each member once without a pause. If all of them fail, fail the queued requests and back off.
+    // Try each coordinator once without a pause. If all of them fail, fail the queued requests and back off.
     const rounds = Math.floor(this.#failures / this.#addresses.length)
     const roundEnds = this.#failures % this.#addresses.length === 0
     if (roundEnds) this.#failWaiting(reason)
@@ -339,10 +343,12 @@ export class CoordinatorSession {
     if (!connection) return
     const nowMs = this.#platform.timers.nowMs()
     if (nowMs - connection.receivedAtMs > (this.#timeoutMs * 2) / 3) {
-      // Give up early enough to find another member before the session expires.
+      // The coordinator has been silent for two thirds of the session timeout. Give up now, so that there is
+      // time to reach another one before the session expires.
       connection.close(`silent for ${Math.round(nowMs - connection.receivedAtMs)} ms`)
     } else if (nowMs - connection.sentAtMs >= this.#timeoutMs / 4) {
-      // This runs every twelfth of the timeout, so pings are at most a third of the timeout apart.
+      // Ping after a quarter of the session timeout without sending. This check runs every twelfth of the
+      // timeout, so pings are at most 1/4 + 1/12 = 1/3 of it apart.
       connection.send(encodeRequest(XIDS.ping, { type: 'ping' }))
     }
   }
@@ -380,7 +386,8 @@ export class CoordinatorSession {
       this.#connection?.close(`reply ${header.xid} came where ${exchange?.xid ?? 'none'} was due`)
       return
     }
-    // Keep the request until its reply has been read. If that fails, it counts as lost with the connection.
+    // Remove the request from `#sent` only after its reply has been decoded. If decoding throws, the
+    // connection is closed, and the request fails like all other unanswered ones.
     exchange.onReply(header.err, body)
     this.#sent.shift()
   }

@@ -14,7 +14,10 @@ export type StayingKind = 'persistent' | 'persistentRecursive'
 type Table = Map<string, Set<WatchCallback>>
 
 const KINDS = ['data', 'exist', 'child', 'persistent', 'persistentRecursive'] as const
-/** The content of one `setWatches2` request. Without persistent watches, `setWatches` is enough. */
+/**
+ * The watched paths, by kind of watch, that one request registers again at a server. The request is
+ * `setWatches2` if there are persistent watches, and otherwise `setWatches`.
+ */
 export type WatchPortion = Record<WatchKind | StayingKind, string[]>
 
 const TYPE_NAMES: Record<number, WatchEvent['type']> = {
@@ -31,14 +34,16 @@ const FIRED_BY: Record<WatchEvent['type'], readonly WatchKind[]> = {
 }
 
 /**
- * The watches of a session. The server forgets them with the connection, so they are kept here, by server
- * path, and set again at the next member.
+ * The watches of a session, by their full path at the server. A server forgets watches when the connection
+ * closes, so they are kept here and registered again on the next connection.
  *
- * Apache ZooKeeper (3.8) keeps one mode for each path of a connection: an ordinary watch replaces a
- * persistent one, and a recursive one replaces all others. Our own server keeps all modes. To get the same
- * events from both, a path with a persistent watch has no other watch at the server, and the client fires the
- * path's other watches from that watch's events. A recursive watch does not report changes of a list of
- * children; the client derives them from creations and deletions.
+ * Our own server can keep several kinds of watch on one path. Apache ZooKeeper (3.8) keeps only one for each
+ * connection: an ordinary watch replaces a persistent one, and a recursive one replaces all others. To get
+ * the same events from both servers:
+ * - If a path has a persistent watch, the client registers no other watch for it at the server. It fires the
+ *   path's other watches itself, from the persistent watch's events.
+ * - A recursive watch has no `children-changed` event. The client derives that event from creations and
+ *   deletions.
  */
 export class WatchTable {
   readonly #chroot: string
@@ -81,7 +86,11 @@ export class WatchTable {
     return false
   }
 
-  /** @returns whether no callback is left, so that the server may forget the watch. */
+  /**
+   * Removes one callback of a persistent watch.
+   *
+   * @returns whether it was the watch's last callback, so that the watch can be removed at the server.
+   */
   remove(kind: StayingKind, path: string, callback: WatchCallback): boolean {
     const callbacks = this.#tables[kind].get(path)
     if (!callbacks?.delete(callback) || callbacks.size > 0) return false
@@ -113,8 +122,10 @@ export class WatchTable {
   }
 
   /**
-   * @param staying - whether to call persistent watches too. False if this event was already derived for
-   * them.
+   * Calls the callbacks that watch the path `at` for this type of event.
+   *
+   * @param staying - whether to call persistent watches too. False if they get the event in another way:
+   * under a recursive watch, `fire` derives `children-changed` from each creation or deletion.
    */
   #tell(type: WatchEvent['type'], at: string, staying: boolean): void {
     const callbacks = new Set<WatchCallback>()
@@ -141,9 +152,12 @@ export class WatchTable {
     for (const table of Object.values(this.#tables)) table.clear()
   }
 
-  /** All watches, in portions that fit into a packet. */
+  /**
+   * Returns all watches, split into requests of at most `bytesMax` bytes, to register them on a new
+   * connection.
+   */
   portions(bytesMax: number): WatchPortion[] {
-    const portions: WatchPortion[] = [] // persistent watches go last: Apache ZooKeeper keeps the last mode
+    const portions: WatchPortion[] = [] // persistent watches go last: ZooKeeper keeps a path's last watch
     let bytes = Number.POSITIVE_INFINITY
     for (const kind of KINDS) {
       for (const path of this.#tables[kind].keys()) {

@@ -9,9 +9,11 @@ import {
 } from '../../protocol/ids.ts'
 
 /**
- * This client's state for one chain. The session ensures that a retried write is applied only once
- * (ARCHITECTURE §3.2, trap 13). The newest seq that the client has seen keeps weak reads from returning an
- * older state (ARCHITECTURE §3.3).
+ * This client's state for one chain. It has two parts:
+ * - The session, in which writes are numbered. The head recognises a retried write by its number, and applies
+ *   it only once (ARCHITECTURE §3.2, trap 13).
+ * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
+ *   older state (ARCHITECTURE §3.3).
  */
 export class ChainSession<Request> {
   /**
@@ -25,13 +27,16 @@ export class ChainSession<Request> {
   mayOpen = true
   /** The pending request that opens the session, or null. */
   opening: Request | null = null
-  /** Writes that wait for the session, or for room in its window, in the order of their submission. */
+  /**
+   * Writes that cannot get a request number yet, oldest first. Either the session is not open, or it has used
+   * `#windowMax` numbers since its oldest unanswered write.
+   */
   readonly queue: Request[] = []
   readonly #windowMax: number
   #next = 1
   /** Every request number below this one has been answered. */
   #answeredBelow = 1
-  /** Answered numbers above the lowest unanswered one. */
+  /** The request numbers above `#answeredBelow` that have been answered out of order. */
   readonly #answered = new Set<number>()
   #seen: Seq = NO_SEQ
   #seenUncommitted: Seq = NO_SEQ
@@ -53,8 +58,9 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Whether this unanswered request is about to block the session's window, because many later requests have
-   * been answered.
+   * Whether this unanswered write will soon block all new writes. A session may use only `#windowMax` request
+   * numbers above its lowest unanswered one. This is true if over half of them are used, and many later
+   * writes have already been answered.
    */
   isHeldUpBy(requestNumber: RequestNumber): boolean {
     return this.#next - requestNumber > this.#windowMax / 2 && this.#answered.size > this.#windowMax / 4
@@ -65,8 +71,8 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Returns the identity to send with a write. A retry has the same request number, but may have a newer
-   * `answeredBelow`.
+   * Returns the session id and request number by which the head recognises a repeated write. A retry has the
+   * same request number, but may have a newer `answeredBelow`.
    */
   identity(
     session: SessionId,
@@ -78,7 +84,10 @@ export class ChainSession<Request> {
     return { session, requestNumber, answeredBelow, after }
   }
 
-  /** Notes that this number will not be tried again, because it was answered or given up. */
+  /**
+   * Records that the write with this request number is finished: it was answered or given up, and will not be
+   * sent again.
+   */
   retire(session: SessionId, requestNumber: RequestNumber): void {
     if (session !== this.id) return // that session has expired
     if (requestNumber === this.#answeredBelow) this.#answeredBelow++
@@ -86,7 +95,10 @@ export class ChainSession<Request> {
     while (this.#answered.delete(this.#answeredBelow)) this.#answeredBelow++
   }
 
-  /** The seq that a weak read must at least reflect. */
+  /**
+   * The highest seq that this client has seen in the chain. An eventual or bounded read sends it, so that a
+   * lagging replica does not answer with an older state.
+   */
   get atLeast(): Seq {
     return asSeq(Math.max(this.#seen, this.#seenUncommitted))
   }
@@ -100,8 +112,9 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Stops requiring an uncommitted seq, after a weak read has timed out. That entry may have been lost when
-   * its head failed (trap 19). Then it could be a long time until any replica reaches that seq.
+   * Forgets the newest uncommitted seq that the client has seen, after a read has timed out. A replica delays
+   * an eventual or bounded read until it has reached that seq. But an uncommitted entry is lost if its head
+   * fails (PROTOCOL, trap 19), and then it could be a long time until any replica reaches the seq.
    */
   forgetUncommitted(): void {
     this.#seenUncommitted = NO_SEQ

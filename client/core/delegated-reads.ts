@@ -16,7 +16,8 @@ import type { CachedRead, DelegationTime } from './read-cache.ts'
 import type { ClientState, Request } from './state.ts'
 
 /**
- * Returns the key if this is a strong read of one key, which a delegation may answer. Otherwise returns null.
+ * Returns the key if this is a strong read of one key, the only kind of read that the client may cache.
+ * Otherwise returns null.
  */
 function keyToDelegate(operation: Operation): Key | null {
   if (operation.type !== 'read' || operation.consistency.type !== 'strong') return null
@@ -24,7 +25,10 @@ function keyToDelegate(operation: Operation): Key | null {
   return command.type === 'get' && command.keys.length === 1 ? (command.keys[0] ?? null) : null
 }
 
-/** Whether to ask for a delegation together with this read. */
+/**
+ * Whether this read should ask the replica for a delegation: a short lease that lets the client cache the
+ * value.
+ */
 export const wantsDelegation = ({ cache, routing }: ClientState, operation: Operation): boolean =>
   cache !== null && routing.delegates && keyToDelegate(operation) !== null
 
@@ -33,7 +37,8 @@ export function answerAlone(state: ClientState, operation: Operation, out: Clien
   const { cache } = state
   if (cache === null) return false
   if (operation.type === 'write') {
-    // The write would wait for these delegations, so return them before it is sent.
+    // A write cannot commit while any client holds a delegation (a lease to cache the key). So give our own
+    // delegations back before the write is sent.
     for (const key of keysOfCommand(operation.command)) giveBack(state, key, cache.take(key), out)
     return false
   }
@@ -57,18 +62,21 @@ export function cachedAnswer(
   return cache.copyOf(read.result)
 }
 
-/** A delegation that is in use is renewed when less than this time is left. Unused delegations expire. */
+/**
+ * A cache hit renews the key's delegation (the lease to cache it) if less than this time is left. Without
+ * hits, delegations expire.
+ */
 const REFRESH_BELOW_MS = 600
 const REFRESH_AGAIN_MS = 200
 
 /**
- * Renews a replica's delegations by reading one key again. Each new delegation extends all others from the
- * same replica.
+ * Renews all delegations (leases on cached keys) from one replica. Reading one key again is enough, because
+ * each new delegation extends all others from the same replica.
  */
 function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Millis, out: ClientOutbox): void {
   const { server, chain } = time
   if (time.refresh !== null && nowMs - time.refresh.sentAtMs < REFRESH_AGAIN_MS) return
-  if (state.delegations.get(nameOf(server, chain)) !== time) return // it can no longer be extended
+  if (state.delegations.get(nameOf(server, chain)) !== time) return // replaced, and so no longer renewable
   const call = state.nextCall++
   time.refresh = { call, sentAtMs: nowMs }
   const command = { type: 'get', keys: [key] } as const
@@ -77,7 +85,10 @@ function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Mill
 
 const nameOf = (server: string, chain: ChainId) => `${server} ${chain}`
 
-/** Handles the reply to `refresh`. */
+/**
+ * Handles the reply to the read that `refresh` has sent, and extends the leases on the keys cached from that
+ * replica.
+ */
 export function onRefreshed(state: ClientState, from: string, call: number, result: OperationResult): void {
   const time = [...state.delegations.values()].find((one) => one.refresh?.call === call)
   if (time?.refresh == null || time.server !== from) return
@@ -86,7 +97,9 @@ export function onRefreshed(state: ClientState, from: string, call: number, resu
   prolong(state, time, { sentAtMs, result })
 }
 
-/** Caches the answer to a read if it came with a delegation. */
+/**
+ * Caches the answer to a read, if the replica has granted a delegation (a lease to cache the key) with it.
+ */
 export function keepDelegated(
   state: ClientState,
   { request, call, from }: { readonly request: Request; readonly call: number; readonly from: string },
@@ -97,7 +110,8 @@ export function keepDelegated(
   const key = keyToDelegate(operation)
   if (result.type !== 'values' || result.delegation === undefined) return
   if (state.cache === null || key === null || chain === null) return
-  // We know the send time only for the latest attempt, so a delegation for an earlier attempt is returned.
+  // A delegation (the lease to cache the key) counts from when the read was sent. We know that time only for
+  // the latest attempt. So if this reply is to an earlier attempt, the delegation is given back.
   const time = call === request.call ? prolong(state, { server: from, chain }, { sentAtMs, result }) : null
   if (time === null) return out.send(from, { type: 'returned', call, chain, key })
   const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - DRIFT_BOUND)
@@ -106,9 +120,13 @@ export function keepDelegated(
 }
 
 /**
- * Extends all delegations from this replica to the expiry of the new one. Older delegations are not extended
- * if they have already expired. Nor are they extended if a `recall` was lost, because a write may have
- * committed without our knowledge. In both cases the new delegation gets its own `DelegationTime`.
+ * Handles a new delegation (a lease to cache a key), and extends all older ones from the same replica to its
+ * expiry. There are two exceptions, in which a write of a cached key may have committed without our
+ * knowledge:
+ * - The older delegations have already expired.
+ * - A `recall`, with which the replica takes a delegation back, was lost.
+ *
+ * Then the new delegation gets its own `DelegationTime`.
  *
  * @returns the expiry, or null if the answer has no delegation or came too late.
  */
@@ -135,8 +153,8 @@ function prolong(
 }
 
 /**
- * Handles a recall: returns a delegation for which a write waits. We reply even if the delegation has expired
- * or its key was evicted.
+ * Handles a replica's request to stop caching a key, because a write of the key is waiting. Drops the key
+ * from the cache, and confirms that. The confirmation is sent even if the key is no longer cached.
  */
 export function onRecall(
   state: ClientState,
@@ -151,12 +169,18 @@ export function onRecall(
   out.send(from, { type: 'returned', call, chain, key })
 }
 
-/** Returns all delegations, so that no write has to wait for this client. */
+/**
+ * Empties the cache and gives all its delegations (leases on keys) back, so that no write has to wait for
+ * this client.
+ */
 export function returnAll(state: ClientState, out: ClientOutbox): void {
   for (const [key, read] of state.cache?.takeAll() ?? []) giveBack(state, key, read, out)
 }
 
-/** Returns a delegation to its replica, unless it has expired. */
+/**
+ * Tells the replica that we no longer cache this key, so that writes of it need not wait. Nothing is sent if
+ * the delegation (the lease on the key) has expired.
+ */
 function giveBack(state: ClientState, key: Key, read: CachedRead | null, out: ClientOutbox): void {
   if (read === null || read.time.untilMs <= state.nowMs) return
   const { server, chain } = read.time

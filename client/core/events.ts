@@ -1,4 +1,7 @@
-/** The events that go into the client's core, and the effects that come out (ARCHITECTURE §3.2, §3.3). */
+/**
+ * The inputs and outputs of the client's core, which is a state machine without I/O. Events go in, and
+ * effects such as messages to send come out (ARCHITECTURE §3.2, §3.3).
+ */
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
 import type {
   ChangesCommand,
@@ -25,7 +28,10 @@ import type { Address } from '../../protocol/transport.ts'
 export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as const
 export type ReadPolicy = (typeof READ_POLICIES)[number]
 
-/** Where a request goes: to the chain that owns a slot, or to a named chain (for scans). */
+/**
+ * Where a request goes: to the chain that owns a slot (the hash bucket of the request's key), or to a named
+ * chain, as for scans.
+ */
 export type Destination =
   | { readonly type: 'slot'; readonly slot: number }
   | { readonly type: 'chain'; readonly chain: ChainId }
@@ -33,7 +39,10 @@ export type Destination =
 interface OperationBase {
   readonly id: RequestId
   readonly timeoutMs: number
-  /** Size of keys and values, for the bound on outstanding requests. */
+  /**
+   * Size of the operation's keys and values. It counts against `outstandingBytesMax` until the operation
+   * ends.
+   */
   readonly bytes: number
 }
 
@@ -50,8 +59,9 @@ export interface WriteOperation extends OperationBase {
   readonly destination: Destination
   readonly command: WriteCommand
   /**
-   * The write is applied after the earlier writes of these lanes (see `lanes.ts`). Default: the slots of its
-   * keys. A caller's own lanes are numbered from `SLOT_COUNT`.
+   * The numbers of the lanes (queues of ordered writes) that this write joins. It is applied after all
+   * earlier writes of these lanes. By default each hash slot of its keys is a lane. Lanes that a caller
+   * defines itself have numbers from `SLOT_COUNT` up.
    */
   readonly lanes?: readonly number[]
 }
@@ -92,12 +102,18 @@ interface StatusResult {
 
 export type OperationResult = ReadResult | ChangesResult | WriteResult | StatusResult
 
-/** The effects that the runtime must carry out, in order. */
+/**
+ * The actions that the client's state machine asks its caller to carry out, in order, such as sending a
+ * message.
+ */
 export interface ClientOutbox {
   send(to: string, message: ClientMessage): void
   /** Sets the address at which a server is dialled from now on. Null means that the server is gone. */
   setAddress(server: ServerId, address: Address | null): void
-  /** Closes the link to a bootstrap address. It has delivered the map, so we now know its server by id. */
+  /**
+   * Closes the connection to a bootstrap address, one of those given to `connect`. That server has sent the
+   * cluster map, so from now on we reach all servers by their ids.
+   */
   release(bootstrapPeer: string): void
   /** Ends an operation. Each operation gets exactly one `complete` or `fail`. */
   complete(id: RequestId, result: OperationResult): void

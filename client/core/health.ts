@@ -2,8 +2,8 @@ import type { Millis } from '../../protocol/ids.ts'
 
 interface Peer {
   /**
-   * Moving average over about eight answers. It is 0 before the first answer, so that a new replica is tried
-   * soon.
+   * The peer's read latency, as a moving average over about eight answers. It is 0 before the first answer,
+   * so that a new replica looks fastest and is tried soon.
    */
   latencyMs: number
   suspectUntilMs: number

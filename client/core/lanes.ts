@@ -8,19 +8,19 @@ import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
 import type { WriteOperation } from './events.ts'
 
-/** The position of one write in one lane. */
+/** One write's node in the linked list of a lane (a queue of writes that must be applied in order). */
 export interface LanePosition<Write> {
   readonly lane: number
   readonly write: Write
-  /** The unfinished write just before this one in the lane, or null. */
+  /** The unfinished write just before this one in the same queue, or null if there is none. */
   previous: LanePosition<Write> | null
   next: LanePosition<Write> | null
 }
 
 export class Lanes<Write> {
   /**
-   * The newest write of each slot. This is an array because every write accesses it twice, and a map is
-   * slower.
+   * The newest unfinished write of each hash slot, or null. This is an array because every write accesses it
+   * twice, and a map is slower.
    */
   readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
   /**
@@ -30,8 +30,9 @@ export class Lanes<Write> {
   readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
 
   /**
-   * Appends a write to its lanes. Lanes are per slot, not per key, because a script may also write undeclared
-   * keys of its slots.
+   * Appends a write to its lanes (queues of ordered writes). By default there is one lane for each hash slot
+   * of its keys. One lane per key would not be enough, because a script may also write undeclared keys in the
+   * same slots.
    */
   join({ lanes, command, destination }: WriteOperation, write: Write): LanePosition<Write>[] {
     if (lanes === undefined && 'key' in command && destination.type === 'slot')
@@ -49,7 +50,9 @@ export class Lanes<Write> {
     return position
   }
 
-  /** Removes a finished write from one lane, and links its two neighbours. */
+  /**
+   * Removes a finished write from one lane (a linked list of ordered writes), and links its two neighbours.
+   */
   leave({ lane, previous, next }: LanePosition<Write>): void {
     if (previous !== null) previous.next = next
     if (next !== null) next.previous = previous

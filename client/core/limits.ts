@@ -3,8 +3,8 @@ export interface ClientLimits {
   /** Maximum number of requests that wait for an answer. Further requests fail with OVERLOADED. */
   readonly outstandingMax: number
   /**
-   * Maximum total size of the keys and values of outstanding requests. It is below the limit of a link's
-   * queue, so this client cannot overflow a link.
+   * Maximum total size of the keys and values of outstanding requests. It is smaller than the transport's
+   * send queue for one server, so this client cannot overflow that queue.
    */
   readonly outstandingBytesMax: number
   /** An attempt that gets no answer for this long is retried, at another server if possible. */
@@ -18,8 +18,8 @@ export interface ClientLimits {
   /** The map is refreshed when it is this old, so that reads also reach new replicas. */
   readonly mapAgeMaxMs: number
   /**
-   * How many request numbers a session may use above its lowest unanswered one. The head remembers a result
-   * for each of them.
+   * The size of a session's window. Writes are numbered, and a new number may be at most this far above the
+   * lowest unanswered one. The limit exists because the head stores a result for each number in between.
    */
   readonly sessionWindowMax: number
 }

@@ -1,6 +1,9 @@
 /**
- * Keeps the cluster map fresh. Every redirect carries a map. The client also requests one when that is not
- * enough, and periodically. The server that was asked last pushes a new map when a server is added.
+ * Keeps the client's cluster map (its list of chains and servers) up to date. A new map arrives in three
+ * ways:
+ * - A server that redirects a request attaches its map.
+ * - The client requests a map periodically, and when it cannot route a request.
+ * - The server that was asked last sends a map unasked when a server is added.
  */
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
@@ -14,13 +17,15 @@ export function wantMap(state: ClientState, out: ClientOutbox): void {
 }
 
 /**
- * A dial to a dead server fails within this time. An idle client waits that long before it asks the next
- * server, because overlapping dials would keep its process from exiting.
+ * How long an idle client waits for a cluster map before it asks the next server. An attempt to connect to a
+ * dead server fails within this time. If the attempts overlapped, one would always be pending, and the
+ * process could never exit.
  */
 const IDLE_TRY_MS = 3_000
 
 /**
- * Keeps the map of an idle client fresh, and keeps a link open to a server that will announce new servers.
+ * Runs on the slow timer. Requests a cluster map if ours is old, or if we have lost the connection to the
+ * server that sends us updates.
  */
 export function renewMap(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
@@ -52,8 +57,9 @@ function giveUpRefresh(state: ClientState): void {
 }
 
 /**
- * Chooses the next server to ask for a map: first the healthy servers, then also the bootstrap addresses. A
- * bootstrap address may lead to a new server by now.
+ * Chooses the next server to ask for a cluster map. Servers that have not failed recently come first. If they
+ * do not answer, the bootstrap addresses (those given to `connect`) are tried too, because a new server may
+ * listen there by now.
  */
 function choosePeer(state: ClientState): string | null {
   const { routing, health, bootstrap } = state
@@ -63,7 +69,7 @@ function choosePeer(state: ClientState): string | null {
   return peers[state.mapCursor++ % peers.length] ?? null
 }
 
-/** Asks the next server, because the last one cannot answer. */
+/** Handles a failed request for the cluster map: asks the next server. */
 export function mapRequestLost(state: ClientState, out: ClientOutbox): void {
   giveUpRefresh(state)
   // Do not ask a thousand times a second while no server of the cluster listens.
@@ -71,7 +77,11 @@ export function mapRequestLost(state: ClientState, out: ClientOutbox): void {
   askForMap(state, out)
 }
 
-/** @returns the chains that have a newer configuration now. */
+/**
+ * Merges a received cluster map into the routing table.
+ *
+ * @returns the chains that have a newer configuration now.
+ */
 export function adoptMap(state: ClientState, map: ClusterMap, out: ClientOutbox): ChainId[] {
   return state.routing.adopt(map, (server, address) => {
     if (address === null) state.health.forget(server)
@@ -84,10 +94,11 @@ export function mapArrived(state: ClientState, out: ClientOutbox): void {
   state.refresh = null
   state.mapAtMs = nowMs
   state.mapFailures = 0
-  // A bootstrap peer does not count as `mapFrom`, because its link is closed below.
+  // Remember which server will send us updates of the map. A bootstrap address (one given to `connect`) does
+  // not count, because its connection is closed below.
   state.mapFrom = state.routing.servers.find((server) => server === refresh?.peer) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
-  // A server that has just started may know no chain yet.
+  // A server that has just started may send a map without chains. In that case, ask again.
   state.mapWanted = !state.routing.known
   if (refresh !== null && state.routing.known && state.bootstrap.includes(refresh.peer))
     out.release(refresh.peer)

@@ -10,9 +10,15 @@
  *    answer (trap 13).
  */
 export type Phase =
-  /** The write waits for its chain's session, or for room in the session's window. */
+  /**
+   * The write waits for a request number. Either the client's session with the chain is not open yet, or too
+   * many numbers are in use.
+   */
   | 'queued'
-  /** The write waits for an earlier write in one of its lanes (`write-order.ts`). */
+  /**
+   * The write waits for an earlier write that must be applied first, such as one to the same key
+   * (`write-order.ts`).
+   */
   | 'held'
   /** An attempt has been sent, and may still be answered. */
   | 'in-flight'
@@ -24,7 +30,7 @@ type PhaseEvent =
   | 'refused'
   /** The current attempt has failed, and its outcome is unknown. */
   | 'lost'
-  /** The map names a newer configuration of the request's chain. */
+  /** A cluster map has arrived with a newer configuration of the request's chain. */
   | 'newer-map'
   /** The request's timeout for this phase has expired. */
   | 'woken'

@@ -12,22 +12,28 @@ export const CACHE_LIMITS: CacheLimits = { keysMax: 10_000, bytesMax: 64 * 1024 
 
 type ValueResult = Extract<ReadResult, { type: 'values' }>
 
-/** The common expiry time of all delegations from one replica. Each new delegation extends it. */
+/**
+ * The expiry time that all delegations (leases on cached keys) from one replica share. Each new delegation
+ * extends it.
+ */
 export interface DelegationTime {
   readonly server: string
   readonly chain: ChainId
   untilMs: number
-  /** How many delegations the replica has asked this client to return. */
+  /**
+   * How many `recall` messages ("stop caching this key") we have received from the replica. If the replica
+   * reports another count, a recall was lost.
+   */
   recalls: number
-  /** The pending read that renews the delegations, or null. */
+  /** The read in flight that will extend `untilMs`, or null if there is none. */
   refresh: { readonly call: number; readonly sentAtMs: number } | null
 }
 
-/** A cached answer, and the delegation that keeps it valid. */
+/** A cached answer to a read. It is valid while its delegation (the replica's lease on the key) lasts. */
 export interface CachedRead {
   readonly result: ValueResult
   readonly time: DelegationTime
-  /** The call whose reply brought the delegation, and when it was sent. */
+  /** The id of the read whose reply was cached, and the time at which that read was sent. */
   readonly call: number
   readonly sentAtMs: number
   /** When the key itself expires, by this client's clock. Infinity if it never does. */
@@ -42,7 +48,10 @@ const KEPT_MS_MAX = 5_000
 /** Size of an entry without its key and value. */
 const ENTRY_BYTES = 256
 
-/** The cache of delegated reads. When it is full, the least recently used entry is evicted. */
+/**
+ * The client's cache of strong reads. Each entry is valid while a replica's lease on its key lasts. When the
+ * cache is full, the least recently used entry is evicted.
+ */
 export class ReadCache {
   readonly #limits: CacheLimits
   /** The least recently used key comes first. */

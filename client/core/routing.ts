@@ -8,7 +8,10 @@ import type { Address } from '../../protocol/transport.ts'
 import type { ReadPolicy, Rng } from './events.ts'
 import type { Health } from './health.ts'
 
-/** The route to one chain. A newer configuration replaces it. */
+/**
+ * Which servers get the writes and the reads of one chain. It is computed from the chain's configuration, and
+ * replaced when a newer one arrives.
+ */
 interface ChainRoute {
   readonly config: ChainConfig
   readonly head: ServerId | null
@@ -18,7 +21,10 @@ interface ChainRoute {
 
 type SetAddress = (server: ServerId, address: Address | null) => void
 
-/** The fraction of reads that `nearest` sends round-robin, to measure the latency of the other replicas. */
+/**
+ * The read policy `nearest` uses the fastest replica. It sends this fraction of the reads round-robin
+ * instead, to measure the latency of the other replicas.
+ */
 const EXPLORE = 1 / 64
 
 /**
@@ -45,9 +51,12 @@ export class Routing {
    * ignored.
    */
   clusterId: string | null
-  /** The members that answer strong reads in this cluster, whatever policy a client has. */
+  /**
+   * Which replicas answer strong reads in this cluster: any, only the head, or only the tail. This overrides
+   * the client's read policy.
+   */
   #readers: Readers = 'any'
-  /** Whether the replicas of this cluster delegate reads to clients. */
+  /** Whether the replicas of this cluster grant delegations: leases that let a client cache a key. */
   delegates = false
 
   /** @param zone - the client's own failure domain, for `nearest`, or null for no preference. */
@@ -55,7 +64,8 @@ export class Routing {
     this.clusterId = options.clusterId
     this.#zone = options.zone
     this.#rng = options.rng
-    // Clients that start together must not all begin at the head.
+    // Start the round-robin at a random replica. Otherwise clients that start together would all read from
+    // the head first.
     this.#cursor = Math.floor(options.rng.next() * 1_000)
   }
 
@@ -81,13 +91,19 @@ export class Routing {
     return this.#slots[slot] ?? null
   }
 
-  /** Returns the number of a chain's last move of slots, for scans. */
+  /**
+   * Returns the number of the last move of slots (groups of keys) to or from this chain. A scan sends it, so
+   * that the chain can refuse the scan if keys have moved since.
+   */
   lastMoveOf(chain: ChainId): number {
     const route = this.#chains.get(chain)
     return route === undefined ? 0 : lastMoveOf(route.config)
   }
 
-  /** Returns the last seq at which a removed chain may have changes, or null if the chain was not removed. */
+  /**
+   * For a chain that was removed from the cluster, returns the seq at which its changes end. Returns null for
+   * any other chain.
+   */
   endOf(chain: ChainId | null): number | null {
     const config = chain === null ? undefined : this.#chains.get(chain)?.config
     return config?.removed ? (config.givenUpTo ?? 0) : null
@@ -131,7 +147,8 @@ export class Routing {
   }
 
   /**
-   * Forgets servers that the map does not know, except members of a chain: the map may be older than ours.
+   * Forgets the addresses of servers that the received map does not list. Members of a chain are kept,
+   * because the received map may be older than the configurations that we have.
    */
   #forgetUnknownServers(map: ClusterMap, setAddress: SetAddress): void {
     const members = new Set(
@@ -146,7 +163,8 @@ export class Routing {
 
   #routeOf(config: ChainConfig): ChainRoute {
     const servers = config.members.filter((member) => member.serving && !member.leaving).map((m) => m.server)
-    // Use a member that is leaving only if no other member is serving.
+    // A member that is about to be removed from the chain stops answering reads. Use it only if no other
+    // member is serving.
     const serving =
       servers.length > 0 ? servers : config.members.filter((m) => m.serving).map((m) => m.server)
     const spread = this.#whoReads(serving)
@@ -172,8 +190,9 @@ export class Routing {
 
   #fillSlots(): void {
     this.#slots.fill(null)
-    // Sort by epoch, so that if two chains claim a slot, the chain with the higher epoch gets it. One map
-    // never has such a conflict: it shows both chains of a move as before the move, or both as after it.
+    // Two chains may claim the same slot if their configurations came from different maps, one from before
+    // the slot moved and one from after. Sort by epoch, so that the chain with the higher epoch gets the
+    // slot.
     const routes = [...this.#chains.values()].sort((a, b) => a.config.epoch - b.config.epoch)
     for (const { config } of routes) {
       for (const [first, last] of config.slots) this.#slots.fill(config.chain, first, last + 1)

@@ -23,20 +23,23 @@ export interface Request {
   readonly operation: Operation
   phase: Phase
   deadlineMs: number
-  /** When the current phase times out. */
+  /** When the request's current wait ends, for example the wait for a reply or for the end of a backoff. */
   wakeAtMs: number
-  /** The call number of the attempt in flight, or 0 in the other phases. */
+  /**
+   * The id of the attempt in flight, which the server's reply repeats. It is 0 while no attempt is in flight.
+   */
   call: number
   /**
-   * Call numbers of earlier attempts that got no answer. Each may still have been applied, and a late answer
-   * to it is accepted.
+   * The ids of earlier attempts that got no answer, or null if there are none. Each may still have been
+   * applied, and a late answer to it is accepted.
    */
   unanswered: number[] | null
   /** Whether an attempt has failed with an error that leaves its outcome unknown. */
   inDoubt: boolean
   /**
-   * Whether the write's slot has moved while the outcome of an earlier attempt is unknown. Only the old chain
-   * knows that outcome, so it is asked with a `settle` before the write goes to the new chain.
+   * Whether the next attempt is a `settle` command, which only asks the chain what became of the earlier
+   * attempts. It is needed, for example, if the key has moved to another chain while an attempt is
+   * unanswered. Sending the write straight to the new chain could apply it twice.
    */
   settles: boolean
   /** The server of the latest attempt. */
@@ -53,7 +56,10 @@ export interface Request {
   session: ChainSession<Request> | null
   sessionId: SessionId | null
   requestNumber: RequestNumber | null
-  /** The write's position in each of its lanes. Empty for a request that is not ordered. */
+  /**
+   * The write's position in each of its lanes (queues of writes that must be applied in order). Empty for a
+   * request that is not ordered, such as a read.
+   */
   positions: readonly LanePosition<Request>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** For an internal `open-session` request: the session that it opens. Null for an application's request. */
@@ -69,28 +75,49 @@ interface Refresh {
 export interface ClientState {
   readonly limits: ClientLimits
   readonly rng: Rng
-  /** Whether writes carry an identity, so that they can be tried again. */
+  /**
+   * Whether writes carry a session id and a request number. The head recognises a repeated write by them, so
+   * a retry is safe.
+   */
   readonly exactlyOnce: boolean
-  /** Peers to ask for a map while no server is known, or no known server answers. */
+  /**
+   * The servers that were given to `connect`. They are asked for the cluster map while no other server is
+   * known, or no known server answers.
+   */
   readonly bootstrap: readonly string[]
   readonly routing: Routing
   readonly health: Health
   /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
   readonly sessions: Map<ChainId, ChainSession<Request>>
-  /** Requests, by the call number of each attempt that may still be answered. */
+  /**
+   * The request of each attempt that may still be answered, by the attempt's id. A reply repeats that id as
+   * `call`.
+   */
   readonly calls: ShortLivedMap<number, Request>
   readonly waiting: Set<Request>
   readonly lanes: Lanes<Request>
-  /** Held writes that are dispatched again at the end of this step. */
+  /**
+   * Writes that waited for an earlier write, and may now be able to proceed. They are dispatched again once
+   * the current event has been handled.
+   */
   readonly released: Request[]
-  /** Sessions whose queued writes may get request numbers at the end of this step. */
+  /**
+   * Sessions in which a request number has become free. Their queued writes are numbered and sent once the
+   * current event has been handled.
+   */
   readonly draining: ChainSession<Request>[]
   /** The read cache, or null if caching is off. */
   readonly cache: ReadCache | null
-  /** How long the delegations of each replica last, by its server and chain. */
+  /**
+   * When the delegations (leases on cached keys) from each replica expire. The map's key is the replica's
+   * server and chain.
+   */
   readonly delegations: Map<string, DelegationTime>
-  /** When a suspension of the machine was last detected. Earlier times cannot be compared with later ones. */
+  /**
+   * When the client last noticed that the machine had been suspended. The clock stops during a suspension, so
+   * a lease that was requested before this time cannot be trusted.
+   */
   sleptAtMs: number
   nowMs: Millis
   nextCall: number
@@ -150,7 +177,8 @@ export function createClientState(options: ClientOptions): ClientState {
     mapAtMs: 0,
     mapFrom: null,
     mapFailures: 0,
-    // Clients that start together must not all ask the same server.
+    // Start at a random address. Otherwise clients that start together would all ask the same server for the
+    // cluster map.
     mapCursor: Math.floor(rng.next() * bootstrap.length),
     closed: false,
   }

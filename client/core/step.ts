@@ -144,8 +144,8 @@ function onResult(
   out: ClientOutbox,
 ): void {
   const request = state.calls.get(call)
-  // No request waits for this reply. It renews delegations, or its request has timed out, or another attempt
-  // was answered first.
+  // No request waits for this reply. Either it answers an internal read that renews the cache's leases, which
+  // `onRefreshed` handles. Or it is late: its request has timed out, or another attempt was answered first.
   if (request === undefined) return onRefreshed(state, from, call, result)
   const { operation } = request
   const kind = READ_RESULTS.has(result.type) ? 'read' : result.type === 'status' ? 'status' : 'write'
@@ -162,8 +162,8 @@ function onResult(
 }
 
 /**
- * Remembers the newest seq that the client has seen. No later weak read may return an older state
- * (ARCHITECTURE §3.3).
+ * Remembers the newest seq that the client has seen in this chain. Later eventual or bounded reads send it,
+ * so that they never return an older state (ARCHITECTURE §3.3).
  */
 function noteSeen({ session }: Request, result: Exclude<OperationResult, { type: 'status' }>): void {
   if (session === null) return
@@ -210,8 +210,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   state.calls.delete(call)
   if (!isDefinite) request.inDoubt = true
   if (call !== request.call) {
-    // This failure is for an earlier attempt, which is no longer unanswered. The latest attempt, or the
-    // backoff, continues.
+    // The failure is for an earlier attempt, not for the latest one. Only remove that attempt from the
+    // unanswered ones. The latest attempt, or the backoff, continues.
     const others = request.unanswered?.filter((other) => other !== call) ?? []
     request.unanswered = others.length > 0 ? others : null
     return
@@ -227,8 +227,9 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     case 'after-backoff':
       return wait(state, request, { refresh: false }, out)
     case 'after-earlier':
-      // If all earlier writes were resent after this attempt, or have finished, nothing would release this
-      // write. Then resend it now.
+      // The head has refused this write because an earlier write had not arrived. Normally this write now
+      // waits until the earlier writes are resent. But if they have all been resent since, or have finished,
+      // that wait would never end. Then resend this write at once.
       return allBefore(request, (earlier) => earlier.call > call)
         ? dispatch(state, request, out)
         : hold(state, request)
@@ -240,7 +241,10 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   }
 }
 
-/** Handles a server whose address now belongs to another cluster. The other servers may still be ours. */
+/**
+ * Handles a reply from a server of another cluster, which has taken over the address of one of ours. The
+ * request is retried elsewhere, and fails only if all known servers have replied like this.
+ */
 function onOtherCluster(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
   if (state.routing.servers.every((server) => state.inOtherCluster.has(server)))
     return fail(state, request, failure, out)
@@ -263,8 +267,9 @@ function onSessionExpired(state: ClientState, request: Request, out: ClientOutbo
 }
 
 /**
- * Tries every replica before a watch's position is reported as lost. Replicas keep different amounts of
- * history: one that joined by a snapshot keeps the least.
+ * Handles a replica's reply that it no longer has the changes that a watch asks for. The request fails only
+ * after every replica was tried, because replicas keep different amounts of history. One that joined by a
+ * snapshot keeps the least.
  */
 function onPositionLost(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
   const { chain, server } = request

@@ -67,8 +67,9 @@ function findChain(
   }
   const apart = request.lastFailure?.code === 'WRONG_CHAIN' ? keysApart(state, operation) : null
   const isMoved = chain !== request.chain || apart !== null
-  // The new chain does not know the earlier attempts, so it could apply the write a second time. Ask the old
-  // chain first.
+  // The key may have moved to another chain while an earlier attempt is unanswered. The new chain does not
+  // know that attempt, so it could apply the write a second time. So first ask the old chain what became of
+  // it, with a `settle` command.
   // Rule: retry-elsewhere
   request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
@@ -86,8 +87,8 @@ function findChain(
 }
 
 /**
- * Moves a request to a chain. It will get a new identity in that chain's session, but keeps its positions in
- * its lanes.
+ * Assigns a request to a chain. A write loses its request number, and will get a new one in the session with
+ * that chain. It keeps its order relative to the client's other writes.
  */
 // Rule: order-ends-at-chain
 function assignToChain(state: ClientState, request: Request, chain: ChainId): void {
@@ -96,7 +97,10 @@ function assignToChain(state: ClientState, request: Request, chain: ChainId): vo
   request.session = sessionOf(state, chain)
 }
 
-/** Whether the caller chose this chain from a map that is now outdated, and so must choose again. */
+/**
+ * Whether keys have moved to or from this chain since a scan or watch chose it. The caller must then choose
+ * its chains again from the newer map.
+ */
 const isOutdated = (
   { routing }: ClientState,
   { command }: ReadOperation | WriteOperation,
@@ -149,9 +153,10 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
     request.requestNumber = session.takeNumber()
   }
   if (request.requestNumber !== null && !request.settles) {
-    // The write needs a new request number in two cases. An earlier write in its lanes has lost its number,
-    // and must be numbered first. Or this write has waited so long, for example for a slot move, that it
-    // would block the window for all other lanes.
+    // The write needs a new request number in two cases:
+    // - A write that must precede it has lost its own number, and must get the lower one.
+    // - It has waited so long, for example while its key moved to another chain, that it would soon block all
+    //   new writes. A session may use only a limited range of numbers above its lowest unanswered one.
     if (!allBefore(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)) {
       if (!mayHaveHappened(request)) {
         dropIdentity(state, request)
@@ -167,8 +172,8 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
 }
 
 /**
- * Runs at the end of a step, and dispatches the writes that may no longer have to wait. Each write may
- * release the next one, thousands in a row, so this uses a loop instead of recursion.
+ * Runs after each event, and dispatches the waiting writes that may now be able to proceed. Sending one write
+ * may unblock the next, thousands in a row, so this uses a loop instead of recursion.
  */
 export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
   const { released, draining } = state
@@ -181,8 +186,9 @@ export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
 }
 
 /**
- * Whether a write still needs a request number. A read-only transaction is safe without one. It still gets
- * one if possible, so that it stays ordered after earlier writes.
+ * Whether a write must still get a request number, by which the head recognises a retry. A transaction that
+ * only reads is safe to repeat without one. It still gets one if the user may open a session, because the
+ * number also orders it after earlier writes.
  */
 const needsNumber = (state: ClientState, request: Request, session: ChainSession<Request>): boolean =>
   state.exactlyOnce &&
@@ -196,8 +202,8 @@ const onlyReads = ({ operation }: Request): boolean =>
   operation.command.writes.length === 0
 
 /**
- * Opens a chain's session for the writes that wait for it. The request lasts until the latest of their
- * deadlines.
+ * Sends the internal request that opens this client's session with a chain, which queued writes are waiting
+ * for. If that request is already pending, its deadline is extended to `deadlineMs`.
  */
 function openSession(
   state: ClientState,
@@ -222,7 +228,10 @@ function openSession(
   dispatch(state, session.opening, out)
 }
 
-/** Sends the writes that waited for the session, or for room in its window. */
+/**
+ * Gives request numbers to the session's queued writes and sends them, for as long as the session has free
+ * numbers.
+ */
 function drainQueue(state: ClientState, session: ChainSession<Request>, out: ClientOutbox): void {
   while (session.id !== null && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
@@ -242,7 +251,8 @@ export function send(state: ClientState, request: Request, server: string, out: 
   request.server = server
   request.sentAtMs = state.nowMs
   const { operation } = request
-  // A `changes` request may wait at the server for `waitMs`, so allow that time before the next try.
+  // A server holds a watch's `changes` request for up to `waitMs` if nothing changes. Add that time to the
+  // timeout of the attempt.
   const waitMs =
     operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
   const patient = request.operation.type === 'status' || !isRetriable(state, request)
@@ -253,7 +263,7 @@ export function send(state: ClientState, request: Request, server: string, out: 
 
 /**
  * Whether a retry is harmless, whatever the outcome of the last attempt. Reads have no effect, and the head
- * recognises a repeated write by its identity.
+ * recognises a repeated write by its session id and request number.
  */
 export const isRetriable = (state: ClientState, request: Request): boolean =>
   request.operation.type === 'read' ||
@@ -306,8 +316,9 @@ export function endTry(request: Request, { mayBeAnswered }: { readonly mayBeAnsw
 }
 
 /**
- * Restarts a write with a new identity. The old chain has logged that none of its attempts was applied there,
- * and that none will be.
+ * Starts a write again as if it had never been sent, with a new request number. This is safe because the
+ * chain that had its key has answered WRONG_CHAIN: that chain has applied none of the attempts, and has
+ * logged that it never will.
  */
 export function beginAnew(state: ClientState, request: Request, out: ClientOutbox): void {
   for (const call of [request.call, ...(request.unanswered ?? [])]) state.calls.delete(call)
@@ -345,7 +356,10 @@ export function complete(
   }
 }
 
-/** Fails a request. The outcome is definite only if no attempt can have been applied. */
+/**
+ * Fails a request. For a write, the error's `outcome` is `definite` (it did not happen) only if none of its
+ * attempts can have been applied.
+ */
 export function fail(
   state: ClientState,
   request: Request,
@@ -364,7 +378,10 @@ export function fail(
   }
 }
 
-/** Fails the writes that need a session, because it cannot be opened. */
+/**
+ * Called when the session with a chain could not be opened. Fails the queued writes that need this session,
+ * and dispatches the others again.
+ */
 function failQueue(
   state: ClientState,
   session: ChainSession<Request>,

@@ -1,23 +1,32 @@
 /**
- * The client's part in ordering writes (PROTOCOL, "The order of writes"). Safety depends on one rule: each
- * attempt of a write lists the request numbers of the unfinished writes just before it in its lanes. A write
- * that cannot list them is not sent. The head checks the list. The rest of this file only avoids attempts
- * that the head would refuse.
+ * The client's part in applying writes in the order of their calls (PROTOCOL, "The order of writes"). Writes
+ * that must stay in order, such as those to one key, are in the same queue, called a lane.
+ *
+ * Safety depends on one rule: each attempt of a write lists the request numbers of the unfinished writes just
+ * before it in its lanes. The head refuses the write unless it has executed those. A write that cannot list
+ * them is not sent. The rest of this file only avoids attempts that the head would refuse.
  */
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
 import type { RequestNumber } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import type { ClientState, Request } from './state.ts'
 
-/** Returns the identity for the next attempt of a write, or null if the write has no identity. */
+/**
+ * Returns the session id and request number for the next attempt of a write, with the numbers of the writes
+ * that must precede it. Returns null if the write has no request number.
+ */
 export function identityOf(request: Request): RequestIdentity | null {
   const { session, sessionId, requestNumber } = request
   if (session === null || sessionId === null || requestNumber === null) return null
-  // A `settle` has no effect on any key, so it need not keep an order.
+  // A `settle` command only asks what became of an earlier attempt. It changes no key, so it lists no writes
+  // that must precede it.
   return session.identity(sessionId, requestNumber, request.settles ? null : numbersBefore(request))
 }
 
-/** Returns the request numbers of the writes just before this one in its lanes, or null if there are none. */
+/**
+ * Returns the request numbers of the writes that the head must execute before this one: the previous write in
+ * each of its lanes (queues of ordered writes). Null if there are none.
+ */
 function numbersBefore(request: Request): RequestNumber[] | null {
   let numbers: RequestNumber[] | null = null
   for (const { previous } of request.positions) {
@@ -36,7 +45,10 @@ function numbersBefore(request: Request): RequestNumber[] | null {
 
 type Relation = (earlier: Request, later: Request) => boolean
 
-/** Whether `holds(earlier, request)` is true for the write just before `request` in each of its lanes. */
+/**
+ * Whether `holds(earlier, request)` is true for every write that directly precedes `request`. There is at
+ * most one such write in each of its lanes (queues of ordered writes).
+ */
 export function allBefore(request: Request, holds: Relation): boolean {
   for (const { previous } of request.positions)
     if (previous !== null && !holds(previous.write, request)) return false
@@ -44,8 +56,9 @@ export function allBefore(request: Request, holds: Relation): boolean {
 }
 
 /**
- * Whether both writes are in one session and the earlier write has the lower request number. Only then can
- * the later write refer to it: a full session or a full window accepts only the lowest number.
+ * Whether both writes are in one session and the earlier write has the lower request number. Only then may
+ * the later write ask the head to execute the earlier one first. A session that is at its limit accepts only
+ * its lowest number, so a write that waited for a higher number could wait forever.
  */
 export const isNumberedBefore: Relation = (earlier, later) =>
   earlier.session === later.session &&
@@ -53,8 +66,8 @@ export const isNumberedBefore: Relation = (earlier, later) =>
   (earlier.requestNumber ?? Number.POSITIVE_INFINITY) < (later.requestNumber ?? 0)
 
 /**
- * Whether the earlier write would have the lower number in the same session, if the later write asked for a
- * number now.
+ * Whether the later write may ask for a request number now without overtaking the earlier write. That is so
+ * if the earlier write already has a number in the same session, or is queued for one.
  */
 export const getsNumberFirst: Relation = (earlier, { session }) =>
   earlier.session === session &&
@@ -66,14 +79,20 @@ export const getsNumberFirst: Relation = (earlier, { session }) =>
  */
 export const isOnItsWay: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
 
-/** Holds a write back until a write just before it is sent, loses its request number, or finishes. */
+/**
+ * Makes a write wait for an earlier write that must be applied first. It is tried again when that write is
+ * sent, loses its request number, or finishes.
+ */
 export function hold(state: ClientState, request: Request): void {
   request.phase = 'held'
   request.wakeAtMs = request.deadlineMs
   state.waiting.add(request)
 }
 
-/** Releases the held writes just after this one. They are dispatched at the end of this step. */
+/**
+ * Unblocks the writes that were waiting directly for this one. They are dispatched once the current event has
+ * been handled.
+ */
 export function releaseNext(state: ClientState, request: Request): void {
   for (const { next } of request.positions) if (next?.write.phase === 'held') state.released.push(next.write)
 }

@@ -67,8 +67,8 @@ async function tryWrite(
 }
 
 /**
- * Waits until the connected member has the newest version. Without this, the loop could read the same old
- * version many times.
+ * Waits until the coordinator that we are connected to has the newest version of the znode. Without this, the
+ * retry loop could read the same stale version many times.
  */
 async function catchUp(client: CoordinatorClient, path: string): Promise<false> {
   await persistently(() => client.sync(path))
@@ -76,8 +76,9 @@ async function catchUp(client: CoordinatorClient, path: string): Promise<false> 
 }
 
 /**
- * Whether a write without an answer may have happened. If the znode is unchanged, it has not: requests of the
- * lost connection can no longer take effect.
+ * Whether a write whose reply was lost with the connection may have been applied. If the znode still has its
+ * old version, the write was not applied. Nor can it be applied later, because the session has moved to a new
+ * connection.
  */
 async function mayHaveHappened(
   client: CoordinatorClient,

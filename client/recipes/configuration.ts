@@ -33,7 +33,8 @@ export async function publishWithReady(client: CoordinatorClient, path: string, 
   const ready = `${path}/${READY}`
   await persistently(() => client.ensurePath(path))
   await persistently(async () => {
-    // Send all requests at once: they take effect in order. If a reply is lost, repeat everything.
+    // Send all requests without waiting for replies, because ZooKeeper applies a session's requests in order.
+    // If a reply is lost, repeat all of them.
     const steps = [unless('NO_NODE', client.delete(ready))]
     for (const [name, data] of Object.entries(parts)) steps.push(put(client, `${path}/${name}`, data))
     const results = await Promise.allSettled(steps)
@@ -43,8 +44,8 @@ export async function publishWithReady(client: CoordinatorClient, path: string, 
 }
 
 /**
- * Writes a part, whether or not it exists. `create` and `setData` are sent together, and NODE_EXISTS is
- * ignored.
+ * Writes one znode of the configuration, whether or not it exists. `create` and `setData` are sent together,
+ * and NODE_EXISTS is ignored.
  */
 async function put(client: CoordinatorClient, path: string, data: ZnodeData): Promise<void> {
   const made = unless('NODE_EXISTS', client.create(path, data))
@@ -97,11 +98,15 @@ export async function tryReadWithReady(
   })
   if (stat === null) return null
   const configuration = await readParts(client, path)
-  // If any reply had a part of a newer configuration, the watch fired before that reply and set `begun`.
+  // A writer deletes `ready` before it changes any part, and our watch on `ready` fires before any reply that
+  // shows such a change. So if `begun` is still false, all parts belong to one configuration.
   return begun ? null : configuration
 }
 
-/** Calls back with each complete configuration. It may skip some, but never the last. */
+/**
+ * Calls back with the configuration whenever a writer has completed one. If several follow each other
+ * quickly, some may be skipped, but the latest is always delivered.
+ */
 export function watchConfiguration(
   client: CoordinatorClient,
   path: string,
@@ -148,7 +153,8 @@ export async function publishAtOnce(client: CoordinatorClient, path: string, par
       await client.multi(steps)
       return
     } catch (error) {
-      // Another writer was faster: look again.
+      // These errors mean that another writer changed the configuration after we read it. Read it again, and
+      // retry.
       if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
     }
   }
@@ -171,7 +177,7 @@ export function readAtOnce(client: CoordinatorClient, path: string): Promise<Con
   })
 }
 
-/** Reads all parts. Returns null if a part was deleted meanwhile. */
+/** Reads the child znodes that make up a configuration. Returns null if one of them was deleted meanwhile. */
 async function readParts(client: CoordinatorClient, path: string): Promise<Configuration | null> {
   const names = (await client.getChildren(path)).filter((name) => name !== READY).sort()
   try {

@@ -58,11 +58,14 @@ export async function enterBarrier(
       return new Participant(client, { path, round, own })
     }
     const inside = await withOwnZnode(client, registration(client, path, round), enter, options.signal)
-    if (inside !== null) return inside // otherwise the round changed before we registered
+    if (inside !== null) return inside // null: the round ended before we registered, so try the next
   }
 }
 
-/** Waits until no round is under way. */
+/**
+ * Waits until the barrier's previous round has ended. Returns the number of the round that processes can now
+ * enter.
+ */
 async function openRound(client: CoordinatorClient, path: string, options: WaitOptions): Promise<number> {
   for (;;) {
     const round = await persistently(() => roundOf(client, path), options.signal)
@@ -133,8 +136,8 @@ async function makeReady(
 }
 
 /**
- * Ends a round in one step. If that was done before, perhaps by a request whose reply was lost, this changes
- * nothing.
+ * Ends a round of the barrier in one transaction, which deletes `ready` and raises the round number. It is
+ * safe to repeat: if the round has already ended, nothing changes.
  */
 async function endRound(
   client: CoordinatorClient,

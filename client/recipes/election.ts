@@ -26,7 +26,8 @@ export async function becomeLeader(
 }
 
 /**
- * Returns the leader's data and token, or null while there is no leader. The answer may be slightly stale.
+ * Returns the leader's data and fencing token, or null while there is no leader. The answer may be slightly
+ * stale.
  */
 export function leaderOf(
   client: CoordinatorClient,

@@ -28,8 +28,8 @@ export async function joinGroup(
 }
 
 /**
- * Calls back with the members' names in byte order, now and after every change. It may skip states, but never
- * the last.
+ * Calls back with the names of the group's members in byte order, now and after every change. If changes
+ * follow each other quickly, some may be skipped, but the latest list is always delivered.
  */
 export const watchGroup = (
   client: CoordinatorClient,

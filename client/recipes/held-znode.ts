@@ -21,9 +21,10 @@ export const inOrder = (names: readonly string[]): string[] =>
 
 export interface HoldOptions extends WaitOptions {
   /**
-   * Whether `HeldZnode.signal` stays unaborted while no coordinator can be reached, until one reports that
-   * the session has expired. Another client may be the holder by then. So use this only if the holder acts
-   * solely through requests of this session, which fail once it has expired. Default: false.
+   * Normally `HeldZnode.signal` aborts once no coordinator has been reachable for about a session timeout. If
+   * this is true, it aborts only when a coordinator reports that the session has expired. Another client may
+   * hold the lock by then. So use this only if the holder acts solely through requests of this session, which
+   * fail once it has expired. Default: false.
    */
   readonly keepWhileCutOff?: boolean
 }
@@ -94,8 +95,9 @@ export class HeldZnode implements AsyncDisposable {
         this.lose(new CoordinatorError('SESSION_EXPIRED', `${this.path} went with its session`))
       if (state === 'closed') this.lose(new CoordinatorError('CLOSED', `${this.path} went with its client`))
       if (state !== 'disconnected' || keepWhileCutOff) return
-      // The client notices a silent server after two thirds of the session timeout. Wait for the remaining
-      // third, minus a margin for clock drift.
+      // The session may expire while we are disconnected, so give up the znode before that can happen. Up to
+      // two thirds of the session timeout have passed when the client notices a silent server. Wait for the
+      // remaining third, minus a margin for clock drift.
       const leftMs = this.#client.session.timeoutMs * 0.3
       doubt = this.#client.platform.timers.after(leftMs, () =>
         this.lose(
@@ -128,7 +130,8 @@ export class HeldZnode implements AsyncDisposable {
 }
 
 /**
- * Waits in a queue until no znode before ours blocks it.
+ * Creates a sequential znode, and waits until none of the earlier znodes blocks it. Locks and elections are
+ * built on this.
  *
  * @param options.blockedBy - given the sorted names, returns the name whose deletion we must wait for, or
  * null if there is none.
@@ -161,7 +164,7 @@ export async function standInLine(
   )
 }
 
-/** The name just before our own. */
+/** Returns the znode name just before `own` in the sorted list of waiters, or null if `own` is the first. */
 export function predecessor(own: string, line: readonly string[]): string | null {
   return line[line.indexOf(own) - 1] ?? null
 }

@@ -13,7 +13,8 @@ import { persistently } from './persistence.ts'
 interface OwnZnode {
   readonly path: string
   /**
-   * The znode's creation zxid, or null if its name is unique, so that no other znode can have replaced it.
+   * The number of the transaction that created the znode. It distinguishes our znode from a later one with
+   * the same path. Null if the name is unique, so that no other znode can have that path.
    */
   readonly czxid: number | null
 }
@@ -26,8 +27,8 @@ export interface Making<Path extends string | null> {
 }
 
 /**
- * A failed recipe waits at most this long for the deletion of its znode. The deletion then continues in the
- * background.
+ * When a recipe, such as acquiring a lock, fails, it deletes its znode. It waits at most this long for that
+ * before it throws. The deletion then continues in the background.
  */
 const TIDY_MS = 250
 
@@ -45,8 +46,9 @@ export async function withOwnZnode<Result, Path extends string | null>(
 ): Promise<Result | Exclude<Path, string>> {
   let lastTry: Promise<unknown> | null = null
   const make = async (isFirst: boolean): Promise<string | Path> => {
-    // An earlier `create` may have been applied, so look for its znode. It cannot be applied later, because
-    // the session has moved to a new connection.
+    // On a retry, first look for the znode, because the earlier `create` may have been applied although its
+    // reply was lost. If the znode is not there, that `create` can no longer be applied, because the session
+    // has moved to a new connection.
     const found = isFirst ? null : await find()
     return found?.path ?? create()
   }
@@ -77,8 +79,8 @@ async function takeBack(
     const own = await persistently(find)
     if (own !== null) await deleteOwn(client, { ...own, isSure: true })
   } catch (error) {
-    // Ignore coordinator errors, so that the caller gets the recipe's own error. The znode was deleted with
-    // its session, or we may not delete it.
+    // Ignore coordinator errors during this cleanup, so that the caller gets the error that caused the
+    // cleanup. Such an error means that the znode was deleted with its session, or that we may not delete it.
     if (!isCoordinatorError(error)) throw error
   }
 }

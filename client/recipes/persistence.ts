@@ -10,7 +10,10 @@ export interface WaitOptions {
    * Default: no limit.
    */
   readonly signal?: AbortSignal
-  /** Called each time this client wakes up to check again. Use it to measure the herd effect. */
+  /**
+   * Called each time a watch wakes this client to check whether its wait is over. Counting the calls measures
+   * the herd effect: many waiters that wake up although only one can proceed.
+   */
   readonly onWakeUp?: () => void
 }
 
@@ -32,8 +35,8 @@ export async function persistently<Result>(
     try {
       return await unlessAborted(act(), signal)
     } catch (error) {
-      // This loop does not spin: the client queues the next request until a member answers or all members
-      // have been tried.
+      // Retrying without a pause is no busy loop: the client queues the next request until a coordinator
+      // answers, or until it has tried all of them.
       if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_MOVED')) throw error
     }
   }
@@ -54,7 +57,7 @@ async function unlessAborted<Result>(work: Promise<Result>, signal?: AbortSignal
 /**
  * Sets a watch and waits until it is called.
  *
- * @param arm - reads with the watch, and says whether to wait.
+ * @param arm - makes a read that sets the given watch, and returns whether there is anything to wait for.
  * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`: the watches are gone. Or the signal's reason.
  */
 export async function untilFired(

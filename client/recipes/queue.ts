@@ -68,9 +68,13 @@ export async function dequeue(
   }
 }
 
-/** Lists unclaimed items. The watch is called when an item or a claim changes. */
+/**
+ * Lists the queue's items that no consumer has claimed. `watch` is called when an item or a claim is added or
+ * deleted.
+ */
 async function freeItems(client: CoordinatorClient, path: string, watch: () => void): Promise<string[]> {
-  // Read claims last. If an item and its claim are deleted in between, `claimOne` fails, which is harmless.
+  // Read the items first, and then the consumers' claims on them. If a consumer finishes an item between the
+  // two reads, the item looks unclaimed. That is harmless, because `claimOne` then fails for it.
   const items = await client.getChildren(`${path}/items`, { watch })
   const claims = new Set(await client.getChildren(`${path}/claims`, { watch }))
   return inOrder(items.filter((name) => !claims.has(name)))
@@ -140,8 +144,9 @@ class Claimed implements QueueItem {
   }
 
   /**
-   * Whether the claim is still held, which lasts as long as the session. A request in a new session could
-   * delete the claim of the next consumer.
+   * Whether this consumer still holds its claim on the item. The claim is an ephemeral znode, so it ends with
+   * the session that created it. In a later session we must not delete that path, because it may be another
+   * consumer's claim by then.
    */
   get #isHeld(): boolean {
     return this.#client.session.sessionId === this.#sessionId
