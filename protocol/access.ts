@@ -26,26 +26,30 @@ export interface Principal {
   /** Whether the peer is a server of the cluster. Chain messages are accepted only from servers. */
   readonly member: boolean
   readonly grants: readonly Grant[]
-  /** Distinguishes a user from an earlier user with the same name. It changes with the password. */
+  /**
+   * Distinguishes this user from a deleted user who had the same name. It also changes when the password
+   * changes.
+   */
   readonly generation?: string
 }
 
 const EVERYTHING: readonly Grant[] = [{ role: 'admin', prefix: asKey('') }]
 
-/** The principal of every peer in a cluster without authentication. */
+/** The identity of every peer in a cluster without authentication. It has all rights. */
 export const ANYBODY: Principal = { name: 'default', member: true, grants: EVERYTHING }
-/** A process that has the cluster's secret. */
+/** The identity of a process that knows the cluster's secret, such as a server. It has all rights. */
 export const MEMBER: Principal = { name: 'member', member: true, grants: EVERYTHING }
 
 /**
- * The owner of client sessions that were opened by operators, by other servers, or in a cluster without a
- * secret.
+ * Each client session records its owner, who alone may use it. This owner stands for all peers that are not
+ * named users: operators, other servers, and every client of a cluster without authentication.
  */
 export const OPERATORS = ''
 
 /**
- * Returns the owner of the client sessions that `principal` opens. Only the owner can use a session. The
- * slash is a safe separator, because no user name contains one.
+ * Returns the text that is recorded as the owner of the client sessions that `principal` opens. Only the
+ * owner can use a session. For a user it is made of the name and the `generation`, separated by a slash,
+ * which no user name contains.
  */
 export const ownerOf = ({ member, name, generation = '' }: Principal): string =>
   member ? OPERATORS : `${name}/${generation}`
@@ -67,8 +71,8 @@ export const mayOver = (principal: Principal, role: Role, prefix: Key): boolean 
 export const isAdmin = (principal: Principal): boolean => mayOver(principal, 'admin', asKey(''))
 
 /**
- * Returns why a principal may not send this message, or null if it may. Every connected client may request
- * the map and the status.
+ * Returns why this authenticated peer may not send this message, or null if it may. Every connected client
+ * may request the cluster map and the status.
  */
 export function refusalOf(principal: Principal, message: ClientMessage): string | null {
   switch (message.type) {
@@ -109,7 +113,7 @@ function refusalOfWrite(principal: Principal, command: WriteCommand): string | n
   )
 }
 
-/** Longest part of a key that we repeat in a message. */
+/** At most this many bytes of a key are quoted in an error message. */
 const KEY_SHOWN = 64
 
 function missing(principal: Principal, role: Role, areas: readonly Key[]): string | null {

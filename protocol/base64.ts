@@ -1,4 +1,7 @@
-/** Base64 (RFC 4648 §4) for the cores, because Node and browsers have no common function for it. */
+/**
+ * Base64 (RFC 4648 §4). It is implemented here because this code runs both in Node.js and in browsers, which
+ * have no common function for it.
+ */
 
 const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 const VALUES = new Map([...DIGITS].map((digit, value) => [digit, value]))

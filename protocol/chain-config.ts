@@ -19,17 +19,18 @@ import { FIRST_VERSION } from './versions.ts'
 export interface Member {
   readonly server: ServerId
   /**
-   * The incarnation in which the server joined. After a restart or with a new coordinator session, the server
-   * has a new incarnation and must join again.
+   * The server's incarnation (the number of its current run) when it joined. A restart or a new coordinator
+   * session gives the server a new incarnation, and it must then join the chain again.
    */
   readonly incarnation: Incarnation
   /**
-   * False until a new member reports the handoff: it has all entries of its predecessor (ARCHITECTURE §4).
+   * Whether the member answers requests. It is false for a new member, until that member reports that it has
+   * all entries of its predecessor (ARCHITECTURE §4).
    */
   readonly serving: boolean
   /**
-   * Whether the member is about to be removed. It is alive and still has a lease, so it must first stop
-   * answering reads.
+   * Whether the member is about to be removed from the chain. Its lease still allows it to answer strong
+   * reads, so it must stop answering them before it is removed.
    */
   readonly leaving: boolean
 }
@@ -39,9 +40,14 @@ export interface Joiner {
   readonly incarnation: Incarnation
 }
 
-/** A move of slots from one chain to another. The configurations of both chains contain the same move. */
+/**
+ * A move of slots (hash ranges of keys) from one chain to another. While the move lasts, the configurations
+ * of both chains contain this record.
+ */
 export interface SlotMove {
-  /** Greater than the number of every earlier move of the two chains. */
+  /**
+   * Identifies the move. It is greater than the number of every earlier move in which either chain took part.
+   */
   readonly number: number
   readonly from: ChainId
   readonly to: ChainId
@@ -49,8 +55,10 @@ export interface SlotMove {
 }
 
 /**
- * The members of a chain in one epoch, head first. Only the manager writes a configuration, by
- * compare-and-set on its znode. Every process follows the highest epoch that it has seen (traps 1, 21).
+ * The members of a chain in one epoch, head first. Only the chain manager writes a configuration, by
+ * compare-and-set on its znode. Every process follows the highest epoch that it has seen. No server decides
+ * by itself who is a member, because it cannot tell a dead peer from a partitioned one (PROTOCOL, traps 1 and
+ * 21).
  */
 export interface ChainConfig {
   readonly chain: ChainId
@@ -58,16 +66,23 @@ export interface ChainConfig {
   readonly members: readonly Member[]
   readonly joining: Joiner | null
   readonly slots: readonly SlotRange[]
-  /** Set if the head must stop accepting writes, because the next configuration may make it the tail. */
+  /**
+   * Set while the head is being replaced on purpose. The head must hold new writes back, because the next
+   * configuration may make it the tail.
+   */
   readonly yielding?: true
-  /** The slot move that this chain takes part in, if any. */
+  /** The move of slots (hash ranges of keys) to or from this chain that is in progress, if any. */
   readonly moving?: SlotMove
   /**
-   * The last finished slot move, and the other chain that took part in it. Both configurations were written
-   * in one transaction. Absent if the chain still has the slots that it was created with.
+   * The last finished move of slots (hash ranges of keys) to or from this chain, and the other chain of that
+   * move. The manager ends a move by writing the configurations of both chains in one transaction. Absent if
+   * the chain still has the slots that it was created with.
    */
   readonly moved?: { readonly number: number; readonly with: ChainId }
-  /** The version of the last entry with which the chain gave slots away. Absent if it never gave any away. */
+  /**
+   * The version of the last log entry with which this chain handed slots (hash ranges of keys) to another
+   * chain. Absent if it never did.
+   */
   readonly givenUpTo?: number
   /**
    * Marks the last configuration of a removed chain, which has neither members nor slots. It is kept forever,
@@ -89,12 +104,21 @@ export const memberOf = (config: ChainConfig, server: ServerId): Member | null =
   config.members.find((member) => member.server === server) ?? null
 /** Returns the number of the last finished slot move, or 0 if there was none. */
 export const lastMoveOf = ({ moved }: ChainConfig): number => moved?.number ?? 0
-/** Whether a chain's slots have ever changed, or are about to. Most chains need no code for moves. */
+/**
+ * Whether slots (hash ranges of keys) have ever moved to or from this chain, or are moving now. If not, the
+ * code that handles moves can be skipped.
+ */
 export const hasMoves = ({ moving, moved }: ChainConfig): boolean =>
   moving !== undefined || moved !== undefined
-/** Whether a chain has never owned a slot. Such a chain has never acknowledged a write of a key. */
+/**
+ * Whether a chain has never owned a slot (a hash bucket of keys). Such a chain has never acknowledged a write
+ * of a key, so it has no data to lose.
+ */
 export const isUnused = ({ slots, moved }: ChainConfig): boolean => slots.length === 0 && moved === undefined
-/** Returns the version of the protocol that a chain may use, or the newest that a registered server speaks. */
+/**
+ * Returns the `protocolVersion` of a chain's configuration or of a server's registration. If the field is
+ * absent, this is the first version.
+ */
 export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
   of.protocolVersion ?? FIRST_VERSION
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
@@ -157,8 +181,8 @@ function namesEachServerOnce({ members, joining }: ChainConfig): boolean {
 }
 
 /**
- * The receivers of a message to another chain. They can be named by role, so the sender need not know that
- * chain's members.
+ * Who receives a message that is sent to another chain: its head, all its members, or one server. With `head`
+ * or `members`, the sender need not know which servers form that chain.
  */
 export type Addressee = 'head' | 'members' | { readonly server: ServerId }
 

@@ -11,14 +11,18 @@ import type { ChainId, Epoch, Incarnation, Key, Millis, Position, Seq, SessionId
  */
 export type ChainMessage =
   /**
-   * Successor to predecessor, or joiner to tail: "this is my log's position; continue from there". It is sent
-   * when the neighbour or an incarnation changes, or when entries are missing before an `append`. It is
-   * repeated until `link-accept` arrives.
+   * Asks the predecessor to send entries: "my log ends here; continue from there". A server that is joining
+   * the chain sends it to the tail. It is sent when the predecessor changes, when either server restarts or
+   * gets a new coordinator session, and when an `append` shows that entries are missing. It is repeated until
+   * `link-accept` arrives.
    */
   | {
       readonly type: 'link-request'
       readonly epoch: Epoch
-      /** The sender's incarnation. A request from an earlier incarnation is ignored. */
+      /**
+       * The sender's incarnation, a number that grows with each restart. A request from an earlier
+       * incarnation is ignored.
+       */
       readonly incarnation: Incarnation
       /** Numbers the sender's attempts, so that a late `link-accept` of an earlier one is dropped. */
       readonly attempt: number
@@ -31,9 +35,12 @@ export type ChainMessage =
       readonly transfer: number
     }
   /**
-   * The predecessor's reply to `link-request`. `from` is a position in both logs. The successor drops its
-   * entries after `from`, and the next `append` starts at `from.seq + 1`. If `transfer` names a new snapshot,
-   * the successor discards its state, and also receives snapshot pages with the state at or after `from`.
+   * The predecessor's reply to `link-request`. `from` is a position up to which both logs agree. The
+   * successor drops its entries after `from`, and the next `append` starts at `from.seq + 1`.
+   *
+   * If the successor needs a full copy of the data, `transfer` names a new snapshot. The successor then
+   * discards its state, and receives the snapshot's pages as well as the entries. Each page shows the state
+   * at `from` or later.
    */
   | {
       readonly type: 'link-accept'
@@ -42,16 +49,21 @@ export type ChainMessage =
       readonly attempt: number
       readonly from: Position
       /**
-       * The number of the snapshot, or 0 if none is needed. If it equals the request's number, that snapshot
-       * resumes, and its pages count from 0 again. Otherwise a new snapshot begins.
+       * The number of the snapshot that the successor will receive, or 0 if it needs none. If this equals
+       * `transfer` of the request, the interrupted snapshot continues, with page numbers from 0 again.
+       * Otherwise a new snapshot begins.
        */
       readonly transfer: number
       /**
-       * The sender's newest entry. A joiner has caught up when this entry is durable there. A new member
-       * starts to serve once it has this entry.
+       * The seq of the sender's newest entry. A server that is still joining the chain has caught up once
+       * this entry is durable there. A server that has just become a member starts to answer requests once it
+       * has this entry.
        */
       readonly last: Seq
-      /** Whether the sender may hand off: it serves, and has adopted this epoch. */
+      /**
+       * Whether the sender already answers requests as a member, and has adopted this epoch. Only then may a
+       * new successor start to answer requests on the basis of `last`.
+       */
       readonly serving: boolean
     }
   /**
@@ -66,14 +78,17 @@ export type ChainMessage =
       readonly previous: Position
       readonly entries: readonly Entry[]
       readonly upstreamDurable: Seq
-      /** The newest commit that the sender knows. Only a receiver that does not serve yet uses it. */
+      /**
+       * The highest committed seq that the sender knows. Only a new replica that does not answer requests yet
+       * uses it, because such a replica cannot commit entries itself.
+       */
       readonly commit: Seq
       /** The sender's monotonic clock, in ms. `ack` echoes it, and the sender measures the round trip. */
       readonly sentAt: Millis
     }
   /**
-   * Successor to predecessor: all entries up to `commit` have committed. Acks are cumulative and idempotent
-   * (trap 5). The entries up to `received` need not be sent again.
+   * Successor to predecessor: all entries up to `commit` have committed. Acks are cumulative, so a later ack
+   * makes up for a lost one (PROTOCOL, trap 5). The entries up to `received` need not be sent again.
    */
   | {
       readonly type: 'ack'
@@ -84,8 +99,9 @@ export type ChainMessage =
       readonly echo: Millis
     }
   /**
-   * One page of a snapshot, read from the source's store at the time of sending. So the pages are from
-   * different moments (a fuzzy snapshot), and the entries that are sent with them make the state consistent.
+   * One page of a snapshot, which copies a replica's data to its successor. Each page is read from the
+   * sender's store when it is sent, while writes continue. So the pages show different moments (a fuzzy
+   * snapshot). The receiver gets a consistent state by also applying the entries that are written meanwhile.
    */
   | {
       readonly type: 'snapshot-page'
@@ -105,8 +121,9 @@ export type ChainMessage =
   /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). */
   | { readonly type: 'version-query'; readonly epoch: Epoch; readonly query: number }
   /**
-   * The tail's reply. `commit` is null if the tail has no lease or does not serve yet. The replica then sends
-   * a barrier.
+   * The tail's reply to `version-query`. `commit` is null if the tail cannot be sure of the answer, because
+   * it has no lease or is not in service yet. The replica then sends a `barrier` through the whole chain
+   * instead.
    */
   | {
       readonly type: 'version-reply'
@@ -115,8 +132,9 @@ export type ChainMessage =
       readonly commit: Seq | null
     }
   /**
-   * Confirms strong reads without a lease. A replica sends it to the head, it travels down the chain like a
-   * write, and the tail replies (ARCHITECTURE §6).
+   * Lets a replica answer strong reads when no lease proves that the configuration is still current. The
+   * replica sends the barrier to the head, it travels down the chain like a write, and the tail replies with
+   * its commit point (ARCHITECTURE §6).
    */
   | { readonly type: 'barrier'; readonly epoch: Epoch; readonly query: number; readonly origin: string }
   | { readonly type: 'barrier-reply'; readonly epoch: Epoch; readonly query: number; readonly commit: Seq }
@@ -131,8 +149,9 @@ export type ChainMessage =
       readonly keys: readonly Key[]
     }
   /**
-   * The head's reply to `expiry-query`. Its wall clock showed `wallMs`, and the entries up to `upTo` delete
-   * the queried keys that had expired by then. A reply to any query but the pending one is dropped.
+   * The head's reply to `expiry-query`. `wallMs` is the time on the head's wall clock. Each queried key that
+   * had expired by then is deleted by an entry with a seq of at most `upTo`. The replica drops a reply to any
+   * query but its pending one.
    */
   | {
       readonly type: 'expiry-verdict'
@@ -146,60 +165,75 @@ export type ChainMessage =
   /** Requests the configuration from a replica that has a newer epoch. */
   | { readonly type: 'config-request'; readonly epoch: Epoch }
   /**
-   * Slot move, from the target chain's head to the source chain's head: requests the next page of keys. The
-   * epoch is that of the target chain. The reply repeats `request`.
+   * Requests the next page of keys while slots (hash ranges of keys) move between two chains. The head of the
+   * chain that takes the slots (the target) sends it to the head of the chain that gives them away (the
+   * source). The epoch is that of the target. The reply repeats `request`.
    */
   | {
       readonly type: 'slots-request'
       readonly epoch: Epoch
-      /** The target chain, which sends this request. */
+      /** The chain that takes over the keys, and sends this request. */
       readonly chain: ChainId
       readonly request: number
-      /** The number of the move. */
+      /** Identifies the move of keys between the two chains (`SlotMove.number`). */
       readonly move: number
-      /** The position in the source's log up to which changes were copied, or null at the start. */
+      /**
+       * How far the sender has copied the changes of the chain that gives the keys away, as a position in
+       * that chain's log. Null in the first request.
+       */
       readonly upTo: Position | null
       /** The last key that was copied, or null at the start. */
       readonly after: Key | null
-      /** Whether all keys were copied, so that only changes are missing. */
+      /** Whether every key has been copied once, so that the sender needs only the changes since `upTo`. */
       readonly hasAll: boolean
     }
   /**
-   * The reply to `slots-request`: keys with their versions at position `upTo`. The epoch is that of the
-   * source chain. After applying it, the target has exactly the source's committed state for the keys up to
-   * `after`.
+   * The reply to `slots-request`, from the chain that gives keys away to the chain that takes them. It has
+   * keys with their versions as of position `upTo` in the sender's log. The epoch is that of the sender's
+   * chain. After the receiver has applied the page, its copy of the keys up to `after` equals the sender's
+   * committed state.
    */
   | {
       readonly type: 'slots-page'
       readonly epoch: Epoch
-      /** The epoch of the request. The target drops the page if its own chain has changed epoch since. */
+      /**
+       * The epoch in the request that this page answers. The receiver drops the page if its own chain has
+       * changed epoch since.
+       */
       readonly askedIn: Epoch
       readonly request: number
       readonly items: readonly MovedItem[]
       /**
-       * The page's position in the source's log. Null if the source no longer has the changes since the
-       * requested position.
+       * The position in the sender's log whose state this page shows. Null if the sender no longer has the
+       * changes since the requested position.
        */
       readonly upTo: Position | null
       readonly after: Key | null
       readonly hasAll: boolean
-      /** Whether this is the last page: the entry with which the source gives up the slots has committed. */
+      /**
+       * Whether this is the last page of the move. That is so once the sending chain has committed the entry
+       * with which it gives up the keys.
+       */
       readonly isLast: boolean
-      /** An upper bound for the versions of all keys in these slots. */
+      /**
+       * An upper bound for the versions of all moved keys. The receiving chain needs it because a key's
+       * version must never decrease.
+       */
       readonly version: Seq
     }
   /**
-   * From a replica that has given up slots to every member of the target chain: "is this move still
-   * unfinished?" The epoch is that of the sender's chain.
+   * Asks "is this move of keys still unfinished?". A replica sends it before it answers reads of keys that
+   * its chain has given up, because their new chain may already have overwritten them. It goes to every
+   * member of the new chain. The epoch is that of the sender's chain.
    */
   | { readonly type: 'slots-query'; readonly epoch: Epoch; readonly move: number; readonly query: number }
   /**
-   * The reply to `slots-query`: the move is unfinished, so the target has not written to the slots. It
-   * repeats the query's epoch and number.
+   * The reply to `slots-query`: the move is unfinished, so the keys' new chain has not written them yet, and
+   * their old chain may still answer reads. It repeats the query's epoch and number.
    */
   | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
 
-/** A key that is copied to another chain in a slot move. */
+/** A key and its value, as they are copied when the key moves to another chain. */
 export interface MovedItem {
   readonly key: Key
   /** Null: the key was deleted. */

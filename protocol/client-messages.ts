@@ -50,8 +50,8 @@ export type ClientMessage =
       readonly delegate?: true
     }
   /**
-   * Returns the delegation that came with the reply to `call`: the client no longer answers reads of the key
-   * from its cache. There is no reply.
+   * Gives back the delegation (the lease to cache `key`) that came with the reply to `call`. The client no
+   * longer answers reads of the key from its cache, so writes of it need not wait. There is no reply.
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
@@ -69,14 +69,17 @@ export type ClientMessage =
   | { readonly type: 'status-request'; readonly call: number }
 
 /**
- * Messages from a data server to a native client: exactly one reply for each call, and recalls of
- * delegations.
+ * Messages from a data server to a client of our own protocol. Each request gets exactly one reply. The
+ * server also sends `recall` unasked, to make the client drop a key from its cache.
  */
 export type ServerMessage =
   | { readonly type: 'write-reply'; readonly call: number; readonly result: WriteResult }
   | { readonly type: 'read-reply'; readonly call: number; readonly result: ReadResult }
   | { readonly type: 'changes-reply'; readonly call: number; readonly result: ChangesResult }
-  /** A redirect carries the newer map, so that the client can retry at once. */
+  /**
+   * The request has failed. If the client should ask another server, `map` has the server's cluster map, so
+   * that the client can retry at once.
+   */
   | {
       readonly type: 'failed'
       readonly call: number
@@ -87,7 +90,7 @@ export type ServerMessage =
   | { readonly type: 'map-reply'; readonly call: number; readonly map: ClusterMap }
   | { readonly type: 'status-reply'; readonly call: number; readonly json: string }
   /**
-   * Recalls the delegation that came with the reply to `call`, because a write waits for it. The client
-   * replies `returned`.
+   * Asks the client to stop caching `key`, because a write of the key is waiting. `call` names the read with
+   * which the client got the right to cache it. The client replies `returned`.
    */
   | { readonly type: 'recall'; readonly call: number; readonly chain: ChainId; readonly key: Key }

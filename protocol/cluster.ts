@@ -5,13 +5,19 @@ import { count, ifValid, lenientObject, positiveCount, type Schema, validByName,
 import { REPLICATIONS, type Readers, type Replication } from './replication.ts'
 import { SLOT_COUNT } from './slots.ts'
 
-/** When an entry counts as `durable` at a replica (ARCHITECTURE §3.1). */
+/**
+ * The settings for when a replica counts a log entry as durable: after it is synced to disk (`sync`), or
+ * without waiting for that (`interval`, `memory`). See ARCHITECTURE §3.1.
+ */
 export const DURABILITIES = ['sync', 'interval', 'memory'] as const
 export type Durability = (typeof DURABILITIES)[number]
 
 /** The content of the znode `/catenary/cluster`. The first manager of a cluster creates it. */
 export interface ClusterOptions {
-  /** A random id. Data directories remember it, so that one cluster's data never enter another. */
+  /**
+   * A random id of the cluster. Each server stores it in its data directory, so that data of one cluster is
+   * never used in another.
+   */
   readonly clusterId: string
   /** Number of chains that the cluster has ever had. Their names are c0, c1, and so on. */
   readonly chainCount: number
@@ -33,15 +39,16 @@ export interface ClusterOptions {
    */
   readonly sessionTimeoutMs: number
   /**
-   * How many times an operator has recovered the cluster on new coordinators. Servers ignore a znode tree of
-   * an earlier generation, because its coordinators were abandoned. Absent means 0.
+   * How many times an operator has recovered the cluster on a new set of coordinators. Servers ignore
+   * coordinators whose number here is lower, because those belong to an abandoned set. Absent means 0.
    */
   readonly generation?: number
   /** How many times an operator has changed these options. Absent means 0. */
   readonly revision?: number
   /**
-   * The id of the cluster that was created on the new coordinators before this cluster was recovered there. A
-   * manager of that cluster switches to this one.
+   * Set if this cluster was recovered on new coordinators, on which another cluster had already been created.
+   * It is the id of that other cluster. A chain manager that still runs for that cluster switches to this
+   * one.
    */
   readonly replaced?: string
 }
@@ -78,8 +85,8 @@ export const newestOptions = (known: readonly ClusterOptions[]): ClusterOptions 
   )
 
 /**
- * The content of the ephemeral znode `/catenary/servers/<id>`: a live server's incarnation, its addresses,
- * and the data on its disk.
+ * What a running server publishes about itself, in the ephemeral znode `/catenary/servers/<id>`: its
+ * incarnation (the number of this run), its addresses, and the data on its disk.
  */
 export interface ServerRegistration {
   readonly server: ServerId
@@ -95,7 +102,8 @@ export interface ServerRegistration {
   /** Port of its Redis listener. Absent or 0: it has none. */
   readonly redisPort?: number
   /**
-   * Port on which Redis clients read from chains whose head is another server. Absent or 0 if there is none.
+   * A second port for Redis clients, on which they read from chains whose head is another server. Absent or 0
+   * if there is none.
    */
   readonly redisReplicaPort?: number
   /** The failure domain. Members of one chain are spread over zones. */
@@ -103,8 +111,8 @@ export interface ServerRegistration {
   /** Identity of the data directory. */
   readonly dataId: string
   /**
-   * The chains for which this data directory holds a member's data. With it, the manager lets only the last
-   * serving member restart a chain that has lost all members.
+   * For each chain of which this server has been a member, how far the data on its disk goes. If a chain
+   * loses all its members, the manager uses this to restart the chain only from its last serving member.
    */
   readonly holds: Readonly<
     Record<
@@ -114,16 +122,17 @@ export interface ServerRegistration {
         readonly last: number
         readonly commit: number
         /**
-         * The seq of a log entry that the server cannot read. The server then cannot restart the chain
-         * automatically, but only after an operator's reset.
+         * The seq of an entry in the server's log that it cannot decode. If it is set, the chain is not
+         * restarted from this server automatically. An operator must reset the chain.
          */
         readonly unreadable?: number
       }
     >
   >
   /**
-   * The newest epoch of each chain that this server has seen, as a member or not. If the coordinators have an
-   * older epoch, they have lost changes. If absent, only the epochs in `holds` are known.
+   * The newest epoch of each chain that this server has seen, whether or not it was a member. If the
+   * coordinators store an older epoch than this, they must have lost data. If the field is absent, only the
+   * epochs in `holds` are known.
    */
   readonly seen?: Readonly<Record<ChainId, Epoch>>
   /** Approximate size of each chain in this server's stores. Absent until the server has reported it. */
@@ -133,21 +142,25 @@ export interface ServerRegistration {
   /** The timeout of the server's coordinator session, if known. */
   readonly sessionTimeoutMs?: number
   /**
-   * The cluster's `sessionTimeoutMs` that the server requested for this session. Absent if the server has its
-   * own setting.
+   * The session timeout that the server asked the coordinators for, if it took that value from the
+   * cluster-wide option `sessionTimeoutMs`. Absent if the server was started with its own timeout.
    */
   readonly followedTimeoutMs?: number
   /** Set by a server that is being stopped or emptied by its operator. */
   readonly draining: boolean
-  /** Whether the disk has no room for another chain, so that the server cannot be a spare. Default: false. */
+  /**
+   * Whether the disk has no room for another chain, so that the server cannot replace a failed member.
+   * Default: false.
+   */
   readonly full?: boolean
   /** The newest protocol version that the server supports. Read it with `protocolVersionOf`. */
   readonly protocolVersion?: number
 }
 
 /**
- * The content of the ephemeral znode `/catenary/chains/<id>/synced/<server>`. The manager ignores a report
- * whose epoch is not that of the configuration (trap 14).
+ * What a replica reports to the chain manager, in the ephemeral znode
+ * `/catenary/chains/<id>/synced/<server>`. The manager ignores a report from another epoch than the current
+ * one, because an old "caught up" may no longer be true (PROTOCOL, trap 14).
  */
 export interface ReplicaReport {
   readonly server: ServerId
@@ -156,34 +169,45 @@ export interface ReplicaReport {
   /**
    * The state that the replica reports to the manager.
    *
-   * - `synced`: the joiner has caught up.
-   * - `serving`: the new member has received the handoff.
-   * - `left`: the leaving member has stopped answering reads.
-   * - `yielded`: the head holds new writes back, and all its entries have committed.
+   * - `synced`: the server that is joining the chain has caught up with the tail.
+   * - `serving`: the new member has all entries of its predecessor, and answers requests.
+   * - `left`: the member that is to be removed has stopped answering reads.
+   * - `yielded`: the head that is to be replaced holds new writes back, and all its entries have committed.
    * - `failed`: the replica cannot take part in the chain.
    * - `member`: there is nothing to report but `suspects`.
    */
   readonly state: 'member' | 'synced' | 'serving' | 'left' | 'yielded' | 'failed'
-  /** A neighbour whose link has stalled although both servers are alive (traps 15, 16), or null. */
+  /**
+   * The predecessor or successor with which replication has stalled, or null. Both servers may look alive to
+   * the coordinators, for example if one is very slow or the network works in only one direction (PROTOCOL,
+   * traps 15 and 16).
+   */
   readonly suspects: ServerId | null
   /**
-   * Progress of a slot move. A member of the target chain sets it when all moved keys are on its disk, with
-   * the epoch and version at which the source gave up the slots. A member of the source chain sets it,
-   * without a version, when the entry that gives up the slots is on its disk.
+   * This replica's progress in a move of slots (hash ranges of keys) between two chains.
+   * - In the chain that takes the slots, it is set when all moved keys are on the replica's disk. It has the
+   *   epoch and version at which the other chain gave them up.
+   * - In the chain that gives them up, it is set, without a version, when the entry that does so is on the
+   *   replica's disk.
    */
   readonly took?: { readonly move: number; readonly epoch: Epoch; readonly version?: number }
 }
 
 /**
- * The facts that a client needs for routing. They come in reply to `map-request`, and with every redirect.
+ * The chains and servers of the cluster, from which a client decides where to send each request. A server
+ * sends it in reply to `map-request`, and whenever it redirects a request.
  */
 export interface ClusterMap {
   readonly clusterId: string
   readonly chains: readonly ChainConfig[]
-  /** The members that answer strong reads. Default: `any`. All members answer weak reads. */
+  /**
+   * Which members of a chain answer strong reads. Default: `any`. Eventual and bounded reads are answered by
+   * all members.
+   */
   readonly readers?: Readers
   /**
-   * Whether replicas grant delegations, with which clients answer reads from their caches. Default: false.
+   * Whether replicas grant delegations: short leases that let a client answer reads of a key from its cache.
+   * Default: false.
    */
   readonly delegates?: boolean
   readonly addresses: Readonly<

@@ -15,18 +15,30 @@ import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 /** The prefix of internal keys. No key of a client begins with it. */
 const AREA = '\0catenary\0'
 export const RESERVED = asKey(AREA)
-/** The greatest reserved key. It sorts directly after all keys that begin with `AREA`. */
+/**
+ * The greatest key that is reserved for internal use. It sorts directly after all keys that begin with
+ * `AREA`.
+ */
 export const AREA_END = asKey('\0catenary\x01')
 const PART = `${AREA}p`
 const TOMBSTONE_PREFIX = `${AREA}g`
 export const TOMBSTONES = asKey(TOMBSTONE_PREFIX)
-/** Returns an internal key. `name` must not begin with `p` or `g`, which parts and tombstones use. */
+/**
+ * Returns a key for the store's internal use, which no client can write. `name` must not begin with `p` or
+ * `g`, because those prefixes are taken by the members of collections and by the records of deleted
+ * collections.
+ */
 export const asReserved = (name: string): Key => asKey(AREA + name)
-/** The first bytes of every root. No value of a client begins with them. */
+/**
+ * The first bytes of a root: the value that is stored under the key of a collection, such as a hash. No plain
+ * value of a client begins with them.
+ */
 const MARK = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
 const NUMBER_BYTES = 7
 
-/** The types of collections. A root stores its type as the index in this list. */
+/**
+ * The types of collections. The value under a collection's key stores its type as an index into this list.
+ */
 export const COLLECTIONS = ['hash', 'set', 'zset', 'list'] as const
 export type CollectionType = (typeof COLLECTIONS)[number]
 
@@ -41,7 +53,7 @@ export interface Root {
 export const isReserved = (key: Key): boolean =>
   key.charCodeAt(0) === 0 && (key.startsWith(AREA) || key === AREA_END)
 
-/** Whether a value is the root of a collection. */
+/** Whether a stored value is a root: the header of a collection, such as a hash, and not a plain value. */
 export function isRoot(value: Uint8Array): boolean {
   if (value.length <= MARK.length || value[1] !== MARK[1]) return false
   for (let i = 0; i < MARK.length; i++) if (value[i] !== MARK[i]) return false
@@ -57,7 +69,10 @@ export function rootToBytes({ type, born, counts }: Root): Uint8Array {
   return bytes
 }
 
-/** Decodes a root. @returns null for a plain value. */
+/**
+ * Decodes a root, the header that is stored under the key of a collection such as a hash. @returns null for a
+ * plain value.
+ */
 export function rootOf(value: Uint8Array): Root | null {
   if (!isRoot(value)) return null
   const numbers: number[] = []
@@ -80,45 +95,64 @@ export function numberText(number: number): string {
   return text
 }
 
-/** Returns the key prefix of all parts of a collection. */
+/**
+ * Returns the common prefix of the internal keys that store a collection's parts, such as the fields of a
+ * hash. `born` is the seq that created the collection.
+ */
 export const partsOf = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key, born))
 
-/** The key of the tombstone of a collection. */
+/**
+ * Returns the key of a tombstone: the record that a collection was deleted, and that its members still have
+ * to be removed from the store.
+ */
 export const tombstoneOf = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX + payloadOf(key, born))
 
-/** Returns the key prefix of the parts that belong to a tombstone. */
+/**
+ * Given the key of a tombstone (the record of a deleted collection), returns the common prefix of the keys
+ * that store that collection's contents.
+ */
 export const partsIn = (tombstone: Key): Key => asKey(PART + tombstone.slice(TOMBSTONE_PREFIX.length))
 
 const payloadOf = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + numberText(born)
 
 /**
- * For each type, the letter that marks the parts that hold members, such as the fields of a hash. In a part's
- * key, it follows the prefix from `partsOf`. A type may have other kinds of parts, with other letters.
+ * Each member of a collection, such as a field of a hash, is stored under its own internal key. This letter
+ * follows the prefix from `partsOf` in that key, and tells the collection's type. A type may also store other
+ * data under that prefix, with other letters.
  */
 export const MEMBERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
   CollectionType,
   string
 >
 /**
- * The size of a member's position. In a part's key, the letter is followed by this position and the member's
- * name, or in a list by the member's number.
+ * The size of the hash of a member's name, which gives its position in the collection. The internal key of a
+ * member, such as a field of a hash, ends with a letter from `MEMBERS`, this position, and the member's name.
+ * In a list, the letter is followed by the member's number instead.
  */
 export const POSITION_BYTES = 4
 
-/** The fields that are encoded in the key of a part. */
+/**
+ * The decoded internal key of a part: one separately stored item of a collection, such as a field of a hash.
+ */
 export interface Part {
   /** The key of its collection. */
   readonly key: Key
-  /** The key prefix of all parts of its collection. */
+  /** The prefix that this internal key shares with those of all other items of the same collection. */
   readonly siblings: Key
-  /** The type of the collection, or null if the part does not hold a member. */
+  /**
+   * The type of the collection. Null if this item is not a member, such as a field of a hash, but other data
+   * of the collection.
+   */
   readonly type: CollectionType | null
   /** The name of the member, empty in a list. */
   readonly member: string
 }
 
-/** Decodes the key of a part. @returns null for any other key. */
+/**
+ * Decodes the internal key under which one item of a collection is stored, such as a field of a hash.
+ * @returns null for any other key.
+ */
 export function partIn(key: Key): Part | null {
   if (!key.startsWith(PART)) return null
   const from = PART.length + 2

@@ -14,7 +14,10 @@ export interface Versioned {
 export const isExpired = (found: Versioned | null, wallMs: Millis): boolean =>
   found !== null && found.expiresAtWallMs !== 0 && found.expiresAtWallMs <= wallMs
 
-/** The condition of a conditional write. No key ever has version 0. */
+/**
+ * The condition of a conditional write, such as "the key is absent" or "the key has this version". No key
+ * ever has version 0.
+ */
 export type Condition =
   | { readonly type: 'absent' }
   | { readonly type: 'present' }
@@ -78,15 +81,17 @@ export type WriteCommand =
       readonly writes: readonly Mutation[]
     }
   /**
-   * Runs a program atomically at the head, on the newest versions. All its changes form one entry. The result
-   * is a `read-back` whose only read holds the program's reply.
+   * Runs a program (a batch of Redis commands, or a script) atomically at the head, on the newest versions.
+   * All its changes form one log entry. The result has the type `read-back`, and its only value is the
+   * program's reply.
    */
   | Call
   | { readonly type: 'open-session' }
   /**
-   * Asks for the result of an earlier write with the same identity, whose keys may have moved to another
-   * chain since. If the chain never received that write, it refuses it permanently, and replies `refused`
-   * with `WRONG_CHAIN`.
+   * Asks what became of an earlier write with the same session id and request number. A client sends it when
+   * the write got no answer and its keys may have moved to another chain since. If this chain has applied the
+   * write, it repeats the result. Otherwise it replies `refused` with `WRONG_CHAIN`, and will never apply
+   * that write.
    */
   | { readonly type: 'settle' }
 
@@ -100,8 +105,8 @@ export interface Call {
   readonly keys: readonly Key[]
   readonly payload: Uint8Array
   /**
-   * The caller's rights, for keys that the call does not declare. They are not sent: the server that receives
-   * the call sets them.
+   * The sender's access rights. They are checked when a script uses a key that is not listed in `keys`. The
+   * field is not sent over the network: the server that receives the call fills it in.
    */
   readonly senderGrants?: readonly { readonly role: 'read' | 'write' | 'admin'; readonly prefix: Key }[]
 }
@@ -133,15 +138,15 @@ export type ReadCommand =
       readonly after: Key | null
       readonly limit: number
       /**
-       * The number of the chain's last slot move that the client knows. If it is out of date, the scan is
-       * refused, because the client would miss keys or see them twice. If absent, the scan returns the keys
-       * that this chain has now.
+       * The number of the last move of keys to or from this chain that the client knows. If there was a later
+       * move, the scan is refused, because the client would miss keys or see them twice. If absent, the scan
+       * returns the keys that this chain has now.
        */
       readonly lastMove?: number
     }
   /**
-   * Runs a read-only program at one commit point. It is always a strong read. The result has one value, which
-   * is the program's reply.
+   * Runs a read-only program (a batch of Redis commands) on one committed state of the chain. It is always a
+   * strong read. The result has one value, which is the program's reply.
    */
   | Call
 
@@ -166,17 +171,26 @@ export interface ChangesCommand {
    * chain's current position.
    */
   readonly after: Position | null
-  /** A page ends with the entry at which it reaches this many changes. */
+  /**
+   * The desired number of changes in one page. A page may have more, because the changes of one log entry are
+   * never split.
+   */
   readonly limit: number
   /** How long to wait if nothing has changed. The server has its own bound. */
   readonly waitMs: Millis
-  /** The number of the chain's last slot move that the client knows. It is used only if `after` is null. */
+  /**
+   * The number of the last move of keys to or from this chain that the client knows. It is used only if
+   * `after` is null.
+   */
   readonly lastMove?: number
 }
 
 /** One write of one committed entry. */
 export interface ChangeRecord {
-  /** The changed key, or a part of a collection. */
+  /**
+   * The changed key. If a member of a collection changed, such as a field of a hash, this is the internal key
+   * of that member.
+   */
   readonly key: Key
   /** All writes of one transaction have the same seq. */
   readonly seq: Seq
@@ -193,20 +207,21 @@ export interface ChangesResult {
   readonly changes: readonly ChangeRecord[]
   /** The position up to which the log was read. Pass it as `after` to get the next page. */
   readonly next: Position
-  /** Set if slots move to or from the chain at position `next`. */
+  /** Set if the log entry at position `next` moves keys between this chain and another one. */
   readonly move?: FeedMove
 }
 
 /**
- * Links the changefeeds of two chains at a slot move, so that a client can deliver each key's changes in
- * order.
+ * Marks the point in a chain's stream of changes at which keys move to or from another chain. A client that
+ * watches both chains needs it to deliver each key's changes in order.
  */
 export interface FeedMove {
-  /** The other chain. */
+  /** The chain that the keys came from, or went to. */
   readonly chain: ChainId
   /**
-   * If slots moved in from the other chain: deliver that chain's changes up to this seq before any later
-   * change of this chain. Null if slots moved out: their next changes are in the other chain's feed.
+   * If keys moved here from the other chain, the client must deliver that chain's changes up to this seq
+   * before any later change of this chain. Null if keys moved away: their next changes then come from the
+   * other chain.
    */
   readonly upTo: Seq | null
 }
@@ -227,8 +242,8 @@ export type WriteResult =
    */
   | { readonly type: 'refused'; readonly code: Refusal; readonly message: string }
   /**
-   * `applied` is false if a compare of a transaction failed. The reads are made in any case, before the
-   * writes.
+   * The result of a write that also reads, such as a transaction. `applied` is false if one of the
+   * transaction's conditions did not hold. The reads are made in any case, before the writes.
    */
   | {
       readonly type: 'read-back'
@@ -239,16 +254,20 @@ export type WriteResult =
 
 /** A delegation lets a client answer strong reads of one key from its cache, for a limited time. */
 export interface Delegation {
-  /** The duration, counted from when the client sent the read. The client shortens it by `DRIFT_BOUND`. */
+  /**
+   * How long the client may cache the key, counted from when it sent the read. The client subtracts a margin
+   * for clock drift (`DRIFT_BOUND`).
+   */
   readonly ms: number
   /**
-   * How many recalls the replica has sent to this client. If the client has received them all, this
-   * delegation also renews its other delegations from the replica. Otherwise a `recall` was lost.
+   * How many `recall` messages ("stop caching this key") the replica has sent to this client. If the client
+   * has received as many, this reply also extends its right to cache the other keys from this replica.
+   * Otherwise a `recall` was lost, and one of those keys may be stale.
    */
   readonly recalls: number
   /**
-   * The time until the key expires, counted like `ms`. The delegation ends then, even if `ms` is longer or
-   * the delegation is renewed. Absent if the key does not expire.
+   * The key's remaining time to live, counted from when the client sent the read. The client must not cache
+   * the key beyond it, even if `ms` is longer or is extended later. Absent if the key does not expire.
    */
   readonly keyMs?: number
 }
@@ -257,11 +276,15 @@ export type ReadResult =
   | {
       readonly type: 'values'
       readonly values: readonly (Versioned | null)[]
-      /** False if any value is uncommitted and may still be lost (weak reads only; trap 19). */
+      /**
+       * False if any value is uncommitted, and may still be lost if the head fails. Only eventual and bounded
+       * reads return such values (PROTOCOL, trap 19).
+       */
       readonly committed: boolean
       /**
-       * The commit point that this answer reflects; if it is not committed, the last seq. Clients use it as
-       * session token.
+       * The seq of the state that this answer shows: the commit point or, if the answer is not committed, the
+       * replica's last seq. The client sends it as `atLeast` with later reads, so that it never sees an older
+       * state.
        */
       readonly at: Seq
       /** Set if the client may cache this value. */
@@ -276,13 +299,14 @@ export type ReadResult =
       readonly committed: boolean
       readonly at: Seq
       /**
-       * The number of the chain's keys at that commit point. It is set only for a strong scan without a
-       * prefix, and not while the replica is deleting keys left over from a slot move.
+       * The total number of keys in the chain when this page was read. It is set only for a strong scan
+       * without a prefix, and not while the replica still has to delete keys that have moved to another
+       * chain.
        */
       readonly keyCount?: number
       /**
-       * Set in an empty page if more keys follow: the replica has skipped many keys that belong to other
-       * chains because of a slot move. Pass it as `after` to get the next page.
+       * Set if the page is empty although more keys follow. That happens if the replica has skipped many keys
+       * that it still stores, but that now belong to another chain. Pass it as `after` to get the next page.
        */
       readonly skippedTo?: Key
     }

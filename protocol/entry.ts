@@ -41,8 +41,8 @@ export interface SessionChange {
   /** Opens the session whose id is this entry's seq. */
   readonly opens?: boolean
   /**
-   * The owner of the session, as `ownerOf` returns it. If absent, as in entries of older releases, the owner
-   * is `OPERATORS`.
+   * The user who opens the session, and who alone may use it (see `ownerOf`). It is absent in entries of
+   * older releases; the owner is then `OPERATORS`, which stands for no particular user.
    */
   readonly owner?: string
   /** Sessions that were idle for too long. Their results are forgotten. */
@@ -50,8 +50,9 @@ export interface SessionChange {
 }
 
 /**
- * An entry of a chain's log. Epoch and seq together identify it: the heads of two epochs may assign the same
- * seq, but at most one of the two entries survives (trap 6).
+ * An entry of a chain's log. It is identified by epoch and seq together, because the seq alone is ambiguous:
+ * after a failover, the new head may reuse the seq of an entry that never committed. At most one of the two
+ * entries survives (PROTOCOL, trap 6).
  */
 export interface Entry {
   readonly epoch: Epoch
@@ -60,13 +61,14 @@ export interface Entry {
   readonly writes: readonly Write[]
   readonly sessions: SessionChange | null
   /**
-   * The entry's version minus its seq; absent means 0. It is positive after slots have moved in from a chain
-   * with higher versions, because the version of a key must never decrease.
+   * The keys that this entry writes get the version `seq + shift`. Absent means 0. The shift becomes positive
+   * when keys move here from a chain with higher versions, because the version of a key must never decrease.
    */
   readonly shift?: number
   /**
-   * Set if the entry belongs to a slot move: it copies keys from another chain, or deletes keys that another
-   * chain now owns. The list has the version of each write. The changefeed omits such an entry.
+   * Set if the entry is part of a move of keys between chains, and not a client's write. It then copies keys
+   * from another chain, or deletes keys that another chain now owns. The list has the version of each write.
+   * Watches do not report such an entry.
    */
   readonly copied?: readonly Seq[]
 }

@@ -1,6 +1,7 @@
 /**
- * All operating errors. Clients match on the code, never on message text. The retry loop, the history checker
- * and the reference page read this table.
+ * All errors that can occur in normal operation, as opposed to bugs. Clients match on the code, never on the
+ * message. The client's retries, the linearizability checker and the reference documentation all use this
+ * table.
  *
  * - `definite`: the operation did not happen and never will.
  * - `indefinite`: it may have happened, or may yet; only a read can tell.
@@ -47,7 +48,10 @@ export type ErrorCode = keyof typeof ERRORS
 export const isErrorCode = (code: unknown): code is ErrorCode =>
   typeof code === 'string' && Object.hasOwn(ERRORS, code)
 
-/** An operating error of the store. `outcome` tells whether the operation can have happened. */
+/**
+ * An error that can occur in normal operation, such as a timeout. `outcome` tells whether the operation may
+ * have happened all the same.
+ */
 export class StoreError extends Error {
   readonly code: ErrorCode
   readonly outcome: 'definite' | 'indefinite'

@@ -42,7 +42,10 @@ export function encodeFrame(payload: Uint8Array): Uint8Array {
  * for (let payload = splitter.next(); payload !== null; payload = splitter.next()) handle(payload)
  */
 export class FrameSplitter {
-  /** Longest payload that is accepted. It may change between payloads: a hello is short. */
+  /**
+   * Longest payload that is accepted. The owner may change it between payloads, for example to allow only
+   * short ones until the handshake is complete.
+   */
   frameBytesMax: number
   #chunk: Uint8Array = new Uint8Array(0)
   #at = 0
@@ -149,7 +152,10 @@ export interface Hello {
   readonly to: string
   /** Name of the cluster. Nodes of two clusters with the same addresses must not mix. */
   readonly cluster: string
-  /** Whether the sender can be dialled. If not, it is answered over this connection. */
+  /**
+   * Whether the sender accepts incoming connections, as a server does. If not, replies to it are sent over
+   * this connection.
+   */
   readonly listens: boolean
   /**
    * `scram` if the sender authenticates itself and requires the same of its peer. Both hellos must have the
@@ -165,7 +171,10 @@ export interface Hello {
  * from being mistaken for a hello.
  */
 const MAGIC = 0x43544e59
-/** Longest frame that is accepted before the hello and authentication are complete. */
+/**
+ * Longest frame that is accepted during a connection's handshake: the greeting (`Hello`) and the
+ * authentication.
+ */
 export const HELLO_BYTES_MAX = 1024
 const FIXED_BYTES = 6
 const FLAGS = { listens: 1, scram: 2 } as const

@@ -18,7 +18,9 @@ export type Epoch = Brand<number, 'Epoch'>
  * Position of an entry in its chain's log: consecutive, from 1, across epochs. 0 means "before the first".
  */
 export type Seq = Brand<number, 'Seq'>
-/** Numbers the incarnations of a server. It grows with each restart and with each new coordinator session. */
+/**
+ * Identifies one run of a server. The number grows with each restart and with each new coordinator session.
+ */
 export type Incarnation = Brand<number, 'Incarnation'>
 /** A client session on one chain. It is the seq of the entry that opened it, so it is never used twice. */
 export type SessionId = Brand<number, 'SessionId'>
@@ -31,7 +33,10 @@ export type Millis = Brand<number, 'Millis'>
  * are a key.
  */
 export type Key = Brand<string, 'Key'>
-/** Connects a request with its reply between a core and its runtime. It never leaves the process. */
+/**
+ * The id that a state machine's caller gives to a request, and gets back with the result. It is used only
+ * inside one process, and is never sent over the network.
+ */
 export type RequestId = Brand<number, 'RequestId'>
 
 export const asServerId = (id: string) => id as ServerId

@@ -32,7 +32,10 @@ export const INVARIANTS = {
 
 export type InvariantName = keyof typeof INVARIANTS
 
-/** A bug of ours. Nobody catches it, and the process stops. */
+/**
+ * Thrown when a safety check fails, which means that our code has a bug. It is never caught, so the process
+ * stops.
+ */
 export class InvariantViolation extends Error {
   readonly invariant: InvariantName
 
@@ -50,7 +53,10 @@ export function invariant(name: InvariantName, holds: boolean, detail: () => str
   if (!holds) throw new InvariantViolation(name, `${INVARIANTS[name]}: ${detail()}`)
 }
 
-/** Ends a total `switch`: a new case does not compile until it is handled. */
+/**
+ * Call this in the `default` case of a `switch` that must handle every case. If a case is missing, the call
+ * does not compile.
+ */
 export function unreachable(value: never): never {
   throw new Error(`unreachable: ${JSON.stringify(value)}`)
 }

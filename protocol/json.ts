@@ -18,7 +18,7 @@ type DeepReadonly<Value> = Value extends string | number | boolean | null | unde
   ? Value
   : { readonly [Name in keyof Value]: DeepReadonly<Value[Name]> }
 
-/** The first thing that is wrong with a value. */
+/** The first mismatch that was found between a JSON value and its schema. */
 export interface Problem {
   /** The path of the field, such as `members.0.server`. It is empty for the whole value. */
   readonly where: string
@@ -135,19 +135,23 @@ export const byName = <Value>(schema: Schema<Value>): Schema<Record<string, Valu
     v.transform((entries) => Object.fromEntries(entries)),
   )
 
-// Lenient reading. An operator may have edited a znode by hand, and one bad detail must not hide the rest.
+// The following schemas skip invalid fields instead of failing. An operator may have edited a znode by hand,
+// and one bad field must not make the whole znode unreadable.
 
 /** An optional field of a `lenientObject`. A value that does not fit the schema counts as absent. */
 export const ifValid = <Value>(schema: Schema<Value>) =>
   v.exactOptional(v.fallback(schema, () => undefined as Value))
 
-/** An object that may have `ifValid` fields. */
+/** The schema of an object with optional fields (`ifValid`) that are dropped if their value is invalid. */
 export const lenientObject = <Entries extends v.ObjectEntries>(
   entries: Entries,
 ): Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>> =>
   v.pipe(v.object(entries), v.transform(withoutUndefined))
 
-/** Like `byName`, but it leaves out the values that do not fit the schema. */
+/**
+ * The schema of an object that maps names, such as server ids, to values. Values that do not fit `schema` are
+ * left out.
+ */
 export const validByName = <Value>(schema: Schema<Value>): Schema<Record<string, Value>> =>
   v.pipe(byName(ifValid(schema)), v.transform(withoutUndefined))
 

@@ -1,6 +1,6 @@
 /**
- * The limits of every field. Listeners, codec, log, store, snapshots, backups, changefeed and client all use
- * them, so every part can read what another part has accepted.
+ * The size limits of keys, values, numbers and messages. All parts of the system use these same limits, so
+ * that a value that one part accepts can also be logged, replicated, backed up and returned by the others.
  */
 
 /**
@@ -54,10 +54,14 @@ export const CHAIN_MESSAGES_MAX = 100_000
 /** Most replies to a client in one payload. */
 export const SERVER_MESSAGES_MAX = 262_144
 /**
- * Most list items in one payload. This is more than an iteration needs, and too few to exhaust the memory.
+ * Most items of all lists together in one batch of messages. Normal traffic stays below this, and decoding
+ * this many cannot exhaust the memory.
  */
 export const PAYLOAD_ITEMS_MAX = 1_048_576
-/** Most list items in a client's payload, which is decoded without a pause. The largest command has fewer. */
+/**
+ * Most items of all lists together in one batch from a client. The limit is low because the server does
+ * nothing else while it decodes a batch. The largest allowed command still fits.
+ */
 export const CLIENT_ITEMS_MAX = 65_536
 /**
  * A sender starts a new payload rather than exceed this size. Only a payload with a single message may be

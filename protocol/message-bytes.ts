@@ -27,7 +27,10 @@ const ITEM_BYTES = 32
 const itemBytes = ({ key, value }: { readonly key: Key; readonly value: Uint8Array | null }): number =>
   ITEM_BYTES + key.length + (value?.length ?? 0)
 
-/** Returns the size of a result that is kept for a client session. */
+/**
+ * Returns the approximate size of a write's result, which the chain stores so that it can answer a retry of
+ * the write.
+ */
 export const originBytes = ({ result }: Origin): number => ITEM_BYTES + resultBytes(result)
 
 export function chainMessageBytes(message: PeerMessage): number {

@@ -15,27 +15,39 @@ export interface Arguments {
   readonly starts: readonly number[]
   readonly ends: readonly number[]
   readonly count: number
-  /** The prefix of each key: the selected database. */
+  /**
+   * The prefix that is put before each key in the arguments. It stands for the Redis database that the client
+   * has chosen with SELECT.
+   */
   readonly area: string
 }
 
-/** The version that each key had when a client began to watch it; null if it was absent. */
+/** The version that each key had when a Redis client sent WATCH for it, or null if the key was absent. */
 export type Watched = ReadonlyMap<Key, Seq | null>
 
 /**
- * A program is often encoded while the main writer is in the middle of a message, so it needs a separate
- * writer.
+ * A second writer, for programs (batches of Redis commands). The shared writer cannot be used, because it is
+ * often in the middle of a message when a program is encoded.
  */
 const writer = new FieldWriter()
 
-/** The options of a program. They are encoded in one byte: the version of RESP, and one bit for each flag. */
+/**
+ * The options of a program (a batch of Redis commands). They are encoded in one byte: the version of the
+ * Redis protocol, and one bit for each flag.
+ */
 export interface ProgramMode {
   readonly protocol: 2 | 3
   /** Whether the answer names the keys that were read and changed. */
   readonly reportsKeys?: boolean
-  /** Whether scripts may use undeclared keys in any slot of the chain. */
+  /**
+   * Whether the commands come from a Redis listener that acts as a proxy for all chains. A script may then
+   * use any key of the chain. Otherwise it may use only keys in the hash slots of the keys that it declares.
+   */
   readonly isOfProxy?: boolean
-  /** Whether the requests are independent reads, so that the replica may answer only the first few. */
+  /**
+   * Whether the requests are independent reads. If so, the replica may stop after the first few, once they
+   * have taken much work or their replies are large.
+   */
   readonly mayEndEarly?: boolean
 }
 
@@ -86,7 +98,7 @@ function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: 
   to.bytes(buffer.subarray(first, ends[count - 1] ?? first))
 }
 
-/** Reads the first byte of a program. */
+/** Decodes the first byte of a program (a batch of Redis commands), which holds its options. */
 export function readMode(reader: FieldReader): ProgramMode {
   const byte = reader.byte()
   return {
@@ -97,7 +109,10 @@ export function readMode(reader: FieldReader): ProgramMode {
   }
 }
 
-/** Reads the user's grants at the end of a program. @returns null if there are none. */
+/**
+ * Decodes the user's access rights, which are at the end of an encoded batch of Redis commands. @returns null
+ * if there are none.
+ */
 export function readGrants(reader: FieldReader): readonly Grant[] | null {
   if (reader.done) return null
   return reader.list((from) => {
@@ -107,18 +122,24 @@ export function readGrants(reader: FieldReader): readonly Grant[] | null {
   })
 }
 
-/** The first byte of an answer. `messages` and `keys` precede another answer, in this order. */
+/**
+ * The first byte of the answer to a batch of Redis commands. `messages` (what was published) and `keys` (what
+ * was read and changed) are optional prefixes: they come in this order, and one of the other kinds follows.
+ */
 const KIND = { changed: 0, replies: 1, refused: 2, reply: 3, messages: 4, keys: 5 } as const
 
 export type ProgramAnswer =
-  /** A watched key had changed, so nothing was done. */
+  /** A key that the client named in WATCH has changed since, so no command was run. */
   | { readonly type: 'changed' }
   /** The program as a whole was refused, for this reason. Nothing was done. */
   | { readonly type: 'refused'; readonly reason: Uint8Array }
   /** One reply for each request. */
   | { readonly type: 'replies'; readonly replies: readonly Uint8Array[] }
 
-/** The effects of a program that concern other clients than its caller. */
+/**
+ * The effects of a batch of Redis commands that concern other clients than its sender, such as published
+ * messages.
+ */
 export interface ProgramEffects {
   /** Messages for subscribers. */
   readonly messages: readonly Uint8Array[]
@@ -175,7 +196,10 @@ export function withKeys(answer: Uint8Array, read: readonly Key[], changed: read
 
 const NONE = [] as const
 
-/** Divides an answer into the effects of the program, and the rest. */
+/**
+ * Splits the answer to a batch of Redis commands into its optional prefixes (published messages, and keys
+ * read and changed) and the rest, which holds the replies.
+ */
 function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Array } {
   const kind = answer[0]
   if (kind !== KIND.messages && kind !== KIND.keys)
@@ -192,13 +216,19 @@ function divided(answer: Uint8Array): ProgramEffects & { readonly rest: Uint8Arr
 
 export const effectsIn = (answer: Uint8Array): ProgramEffects => divided(answer)
 
-/** Decodes a program's answer from the result of its call. The store must not have refused the call. */
+/**
+ * Decodes the answer to a program (a batch of Redis commands) from the result of the read or write that ran
+ * it. The result must not be a refusal.
+ */
 export const programAnswerOf = (result: WriteResult | ReadResult): ProgramAnswer =>
   decodeAnswer(answerBytesOf(result))
 
 const NOTHING = new Uint8Array()
 
-/** Returns a program's encoded answer from the result of its call. */
+/**
+ * Returns the still encoded answer to a program (a batch of Redis commands), from the result of the read or
+ * write that ran it.
+ */
 export function answerBytesOf(result: WriteResult | ReadResult): Uint8Array {
   const values = result.type === 'read-back' ? result.reads : result.type === 'values' ? result.values : []
   return values[0]?.value ?? NOTHING

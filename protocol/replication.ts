@@ -9,14 +9,16 @@ export interface ProtocolTraits {
   /** A description of the protocol in a few words. */
   readonly summary: string
   /**
-   * Which members accept writes. `head` is the first member of the configuration that the replicas report:
-   * the head, the primary or the leader. Clients send writes to that member even if the value is `any`.
+   * Which members accept writes. `head` means only the first member that the replicas report, which is a
+   * chain's head, a primary, or Raft's leader. Our clients send writes to that member even if the value is
+   * `any`.
    */
   readonly writers: 'head' | 'any'
   readonly readers: Readers
   /**
-   * `managed`: the manager replaces dead members, and adds or removes members on request. `fixed`: it forms
-   * the group once, and the group goes on without its dead members.
+   * Whether the set of replicas can change.
+   * - `managed`: the chain manager replaces dead members, and adds or removes members on request.
+   * - `fixed`: the manager chooses the members once. Dead members are not replaced.
    */
   readonly members: 'managed' | 'fixed'
   /** The supported operations. A server refuses any other operation before it reaches a replica. */
@@ -28,14 +30,17 @@ export interface ProtocolTraits {
 /** Which members answer strong reads. */
 export type Readers = 'any' | 'head' | 'tail'
 
-/** A command of clients, or a feature that needs the help of the protocol. */
+/**
+ * Something that a replication protocol may or may not support: a client's command, or a feature such as
+ * client-side caching.
+ */
 export type Operation =
   | (ReadCommand | WriteCommand | ChangesCommand)['type']
   /** A put or delete that has a condition, such as compare-and-set. */
   | 'conditions'
   /** Clients answer reads from their own caches. */
   | 'delegations'
-  /** Slots move between groups. */
+  /** Slots (hash ranges of keys) can move from one shard to another. */
   | 'slot-moves'
 
 /** The operations that any protocol supports if it applies all writes in one order. */
@@ -65,12 +70,15 @@ export const ALL_OPERATIONS: readonly Operation[] = [
 ]
 
 /**
- * The tick interval is a little longer than the heartbeat interval, so that an idle chain sends a heartbeat
- * at each tick. Each tick wakes the process, which costs about 0.2 ms. Requests do not wait for ticks,
- * because messages drive them.
+ * The interval of a chain replica's timer. It is a little longer than the heartbeat interval, so that a
+ * heartbeat is due at every tick of an idle chain. Shorter ticks would waste CPU time, because each tick
+ * wakes the process for about 0.2 ms. They would not lower latency, because requests never wait for a tick.
  */
 const CHAIN_TICK_MS = 105
-/** Raft measures its timeouts in ticks, so it needs shorter ticks. */
+/**
+ * The timer interval for Raft. It is shorter than that of a chain, because Raft measures its timeouts in
+ * ticks.
+ */
 export const QUORUM_TICK_MS = 25
 
 /**

@@ -35,15 +35,18 @@ export interface ScramRecord {
 
 export interface UserDirectory {
   /**
-   * Returns null if there is no such user. The principal stays the same object while the user's password is
-   * valid.
+   * Looks up a user's password record and identity (`principal`). Returns null if there is no such user.
+   * `principal` is the same object in every call, until the user is removed or gets a new password.
    */
   find(name: string): (ScramRecord & { readonly principal: Principal }) | null
-  /** Whether all users are known. If not, a refusal is only temporary. Default: true. */
+  /**
+   * Whether the list of users has been loaded completely. If not, a login that is refused now may succeed
+   * later. Default: true.
+   */
   isComplete?(): boolean
   /**
-   * Registers a listener for changes of a principal's rights. `gone` means that its password is no longer
-   * valid.
+   * Registers a callback for changes of a user. `grants` means that the user's rights have changed. `gone`
+   * means that the user was removed or has a new password.
    */
   onChange?(listener: (principal: Principal, change: 'grants' | 'gone') => void): () => void
 }
@@ -56,8 +59,9 @@ export const ITERATIONS_MIN = 4096
 /** Most iterations that a client accepts, so that a fake server cannot keep the client busy. */
 export const ITERATIONS_MAX = 2_000_000
 /**
- * Iterations for all passwords that people choose, and for unknown user names. A client refuses a server that
- * asks for fewer. Otherwise a fake server could guess the password from the proof much more cheaply.
+ * The number of PBKDF2 iterations for passwords that people choose. It is also announced for unknown user
+ * names. A client refuses a server that asks for fewer, because a fake server could otherwise guess the
+ * password from the client's proof much more cheaply.
  */
 export const ITERATIONS = 100_000
 
@@ -83,7 +87,10 @@ const utf8 = (text: string): Uint8Array => encoder.encode(text)
 /** Returns the header of the first message. `null` means no channel binding, as in plain SCRAM. */
 const headerOf = (binding: Uint8Array | null): string => (binding === null ? 'n,,' : `p=${BINDING_NAME},,`)
 
-/** Returns the `c` attribute: the header of the first message, and the bound data. */
+/**
+ * Returns the `c` (channel binding) attribute of the client's final SCRAM message: the header of its first
+ * message and the binding data, in base64.
+ */
 function bindingText(binding: Uint8Array | null): string {
   const header = utf8(headerOf(binding))
   const bytes = new Uint8Array(header.length + (binding?.length ?? 0))
@@ -94,9 +101,12 @@ function bindingText(binding: Uint8Array | null): string {
 
 interface Sides {
   readonly primitives: ScramCrypto
-  /** The data for channel binding, which both sides have seen before, or null. */
+  /**
+   * Data that both sides have exchanged before the login, or null. The proof covers it (channel binding), so
+   * the login fails if it was changed in transit.
+   */
   readonly binding: Uint8Array | null
-  /** Only tests set it. Default: random. */
+  /** SCRAM's nonce. Only tests set it. Default: a random one. */
   readonly nonce?: string
 }
 
@@ -205,8 +215,8 @@ export class ScramServer {
   #wholeNonce = ''
 
   /**
-   * @param options.unknownUsersKey - a key that only the servers of the cluster know. It is the same at all of
-   * them.
+   * @param options.unknownUsersKey - a secret from which fake salts for unknown user names are derived. All
+   * servers of the cluster have the same one, so that they give the same answer for a name.
    */
   constructor(options: Sides & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }) {
     this.#options = options

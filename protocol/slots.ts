@@ -1,8 +1,8 @@
 import type { Key } from './ids.ts'
 
 /**
- * Number of slots. As in Redis Cluster, a key's slot comes from the CRC16 of the key, or of the text in its
- * first `{tag}`.
+ * Number of slots: the hash buckets into which keys are divided, and which are assigned to chains. As in
+ * Redis Cluster, a key's slot comes from the CRC16 of the key, or of the text in its first `{tag}`.
  */
 export const SLOT_COUNT = 16_384
 
@@ -92,6 +92,6 @@ export const rangesText = (ranges: readonly SlotRange[]): string =>
 export const rangesHave = (ranges: readonly SlotRange[], slot: number) =>
   ranges.some(([first, last]) => slot >= first && slot <= last)
 
-/** Sums a per-slot number over the slots in `ranges`. @param numbers - one for each slot. */
+/** Adds up `numbers[slot]` for every slot in `ranges`. */
 export const sumOver = (ranges: readonly SlotRange[], numbers: readonly number[]): number =>
   ranges.flatMap(([first, last]) => numbers.slice(first, last + 1)).reduce((sum, one) => sum + one, 0)

@@ -14,16 +14,22 @@ const flag = v.boolean()
 const text = v.string()
 const optional = v.exactOptional
 
-/** The bounds of every histogram of latencies, from 50 µs to 10 s. */
+/** The upper bounds of the buckets of every latency histogram, from 50 µs to 10 s. */
 export const LATENCY_BOUNDS_MS = [
   0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000,
 ]
 
-/** A histogram since the start of the process. `atMost` has one count for each of `LATENCY_BOUNDS_MS`. */
+/**
+ * A histogram of latencies since the process started. `atMost[i]` counts the latencies of at most
+ * `LATENCY_BOUNDS_MS[i]`.
+ */
 export type Latencies = Parsed<typeof latenciesSchema>
 const latenciesSchema = v.object({ count: number, sumMs: number, atMost: v.array(number) })
 
-/** The status of one replica. A protocol omits the groups of fields that do not apply to it. */
+/**
+ * The status of one replica. Some fields apply only to some replication protocols, and are omitted by the
+ * others.
+ */
 export type ReplicaStatus = Parsed<typeof replicaStatusSchema>
 const replicaStatusSchema = v.object({
   chain: chainId,
@@ -37,7 +43,10 @@ const replicaStatusSchema = v.object({
   members: v.array(memberSchema),
   serving: flag,
   keys: number,
-  /** Number of clients whose results are stored. */
+  /**
+   * Number of client sessions. For each one the replica stores the results of writes, so that it can answer
+   * retries.
+   */
   sessions: number,
   waitingReads: number,
   /** Counts since the process started. */
@@ -50,7 +59,7 @@ const replicaStatusSchema = v.object({
     barrierReads: optional(number),
   }),
 
-  // Fields of protocols with one ordered log.
+  // Only for replication protocols that put all writes into one ordered log.
   last: optional(number),
   durable: optional(number),
   commit: optional(number),
@@ -58,26 +67,29 @@ const replicaStatusSchema = v.object({
   dirty: optional(number),
   receivingSnapshot: optional(flag),
 
-  // Fields of protocols with leases.
+  // Only for replication protocols in which a replica needs a lease to answer reads by itself.
   isLeaseValid: optional(flag),
   leaseMs: optional(number),
 
-  // Fields of chains and of primary/backup.
+  // Only for chain replication and for primary/backup replication.
   joining: optional(v.nullable(joinerSchema)),
   leaving: optional(flag),
   upstreamDurable: optional(number),
   /** `lag` is the number of entries that the successor is not known to have. */
   successor: optional(v.nullable(v.object({ server: serverId, lag: number, hopMs: number }))),
   predecessor: optional(v.nullable(v.object({ server: serverId, linked: flag }))),
-  /** The neighbour whose link has stalled. */
+  /** The predecessor or successor with which replication has stalled, or null. */
   suspects: optional(v.nullable(serverId)),
   /** An entry that the replica cannot decode, with a text that names the sender and the reason. */
   unreadable: optional(v.nullable(v.object({ seq: number, text }))),
-  /** Whether the replica also stores keys of other chains' slots, because of a slot move. */
+  /**
+   * Whether the replica also stores keys that belong to another chain. That happens during and after a move
+   * of keys between chains.
+   */
   holdsForeign: optional(flag),
   /** Number of keys that clients may answer from their caches. */
   delegations: optional(number),
-  /** The total time that writes have waited for delegations to be returned. */
+  /** The total time that writes have waited for clients to drop the written keys from their caches. */
   delegationWaitMs: optional(number),
 })
 
@@ -86,7 +98,10 @@ export type HostedReplicaStatus = Parsed<typeof hostedReplicaSchema>
 const hostedReplicaSchema = v.object({
   ...replicaStatusSchema.entries,
   holdsData: flag,
-  /** The last epoch in which the data on the disk belonged to a member; 0: there is no such data. */
+  /**
+   * The last epoch in which this server was a member of the chain, according to the data on its disk. It is 0
+   * if there is no such data.
+   */
   heldEpoch: number,
   /** Size of the changes that are not in the file of the store yet. */
   storeBacklogBytes: number,
@@ -97,14 +112,17 @@ const hostedReplicaSchema = v.object({
 /** Free disk space. A server with less than `reserveBytes` free accepts no further chain. */
 export const diskSchema = v.object({ freeBytes: number, reserveBytes: number })
 
-/** The manager's explanation of what a chain waits for. */
+/**
+ * A note for operators, in which the chain manager explains what it is waiting for before it can change this
+ * chain.
+ */
 export const chainNoteSchema = v.object({ chain: chainId, reason: text })
 
 export type DataServerStatus = Parsed<typeof dataServerStatusSchema>
 export const dataServerStatusSchema = v.object({
   server: serverId,
   incarnation,
-  /** The version of the program. A simulated server has none. */
+  /** The release of Catenary that the server runs. A simulated server has none. */
   version: optional(text),
   /** The address for native clients. */
   address: v.nullable(v.object({ host: text, port })),
@@ -114,7 +132,10 @@ export const dataServerStatusSchema = v.object({
 
   // The cluster, as this server knows it.
   clusterId: text,
-  /** The cluster that the coordinators serve, if it is not the one of this server's data. */
+  /**
+   * Set if the coordinators serve another cluster than the one that this server's data belongs to. It is the
+   * id of that other cluster.
+   */
   otherCluster: v.nullable(text),
   cluster: v.nullable(clusterOptionsSchema),
   /** The newest configuration of every chain, including chains without a replica on this server. */
@@ -122,9 +143,12 @@ export const dataServerStatusSchema = v.object({
   managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainNoteSchema) })),
 
   // The server's session with the coordinators.
-  /** Whether this incarnation is registered. */
+  /** Whether the server has registered with the coordinators in its current session. */
   admitted: flag,
-  /** Time for which it may still answer strong reads by itself; 0: it has no lease. */
+  /**
+   * The time left on the server's lease, which lets it answer strong reads by itself. It is 0 if the server
+   * has no lease.
+   */
   leaseMs: number,
   /**
    * The time that was left on the lease when it was last renewed. It is negative if the lease had expired.
@@ -143,11 +167,14 @@ export const dataServerStatusSchema = v.object({
 
   // The server's load.
   pendingRequests: number,
-  /** Time from a request to its answer, without failures. `consistency` is empty for writes. */
+  /**
+   * Latency histograms of the successful requests, by listener, operation and consistency. `consistency` is
+   * empty for writes.
+   */
   requests: v.array(
     v.object({ listener: text, operation: text, consistency: text, ...latenciesSchema.entries }),
   ),
-  /** Refused requests by error code, with redirects. */
+  /** The number of refused requests, by listener and error code. Redirects to another server are included. */
   failures: v.array(v.object({ listener: text, code: text, count: number })),
   /** Totals since the start: the traffic sent to other servers, and the syncs of the log. */
   traffic: optional(v.object({ messages: number, payloads: number, bytes: number, syncs: number })),

@@ -1,4 +1,7 @@
-/** The rates of two clocks are assumed to differ by less than this (ARCHITECTURE §5). */
+/**
+ * The assumed bound on clock drift: the speeds of two machines' clocks differ by less than this fraction.
+ * Leases are shortened by it (ARCHITECTURE §5).
+ */
 export const DRIFT_BOUND = 0.1
 
 /** Cancels a timer. It may be called more than once. */

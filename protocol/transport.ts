@@ -22,7 +22,8 @@ export interface TransportLimits {
 }
 
 /**
- * A frame can hold the largest value (8 MiB) several times, because it carries the messages of a whole iteration.
+ * The default limits. A frame may be several times as large as the largest value (8 MiB), because messages to
+ * one peer are sent in batches.
  */
 export const TRANSPORT_LIMITS: TransportLimits = {
   frameBytesMax: 64 * MEBIBYTE,
@@ -57,8 +58,9 @@ export interface Transport {
   /** Pauses or resumes reading from a peer that has dialled us. Absent if the transport cannot pause. */
   setPaused?(peer: string, isPaused: boolean): void
   /**
-   * Breaks the link from a peer whose payload turned out to be malformed after `onPayload` had returned.
-   * Unlike other methods, it may call `onProtocolError` and `onDown` before it returns.
+   * Closes the connection from a peer whose payload turned out to be malformed only after `onPayload` had
+   * returned. Unlike the other methods, this one may call the event handlers (`onProtocolError`, `onDown`)
+   * before it returns.
    */
   refuse?(peer: string, reason: string): void
   /** Sends the queued payloads now, without waiting for the end of the iteration. */

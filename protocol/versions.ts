@@ -6,16 +6,27 @@
 
 /** The versions of the protocol that a build speaks. */
 export interface Versions {
-  /** The build may use everything in this version without negotiation, so every peer must support it. */
+  /**
+   * The oldest version that this build supports. The build uses the features of this version without asking,
+   * so every peer must support it.
+   */
   readonly oldest: number
-  /** The build reads everything up to this version. */
+  /**
+   * The newest version that this build supports. It can decode the messages of all versions up to this one.
+   */
   readonly newest: number
 }
 
-/** The first version that peers negotiate. Every cluster has at least this one. */
+/**
+ * The first protocol version in which peers tell each other their versions. Every cluster runs at least this
+ * one.
+ */
 export const FIRST_VERSION = 6
 
-/** The versions of this build. In a release, `oldest` is at most the `newest` of the release before. */
+/**
+ * The protocol versions of this build. `oldest` must not exceed the `newest` of the previous release, or the
+ * two releases could not work together during a rolling upgrade.
+ */
 export const VERSIONS: Versions = { oldest: 6, newest: 6 }
 
 /** Returns the newest version that both sides speak; null if they have none in common. */

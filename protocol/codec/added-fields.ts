@@ -12,7 +12,10 @@ import { CodecError, type FieldReader } from './fields.ts'
 
 /** A field that was added to a message after a release. */
 export interface AddedField<Value> {
-  /** From 0 to 127, and greater than the tags that this message has had before. */
+  /**
+   * The number that identifies the field, from 0 to 127. It must be greater than the tags of all fields that
+   * were added to this message earlier.
+   */
   readonly tag: number
   /**
    * If false, a reader may skip the field without changing the meaning of the message. If true, a reader that
@@ -28,7 +31,10 @@ const MARK = 0xff
 const REQUIRED = 0x80
 const TAG_MAX = 0x7f
 
-/** A value is encoded while the main writer is in the middle of a payload, so it needs a separate writer. */
+/**
+ * A second writer, for the value of an added field. The shared writer cannot be used, because it is in the
+ * middle of the message at that time.
+ */
 const valueWriter = new FieldWriter()
 
 /** Writes a field after the fixed fields of its message. Write several in the order of their tags. */

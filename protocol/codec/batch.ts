@@ -5,8 +5,8 @@ import { CodecError, FieldReader, unknownKind } from './fields.ts'
 import { FAMILY } from './payloads.ts'
 
 /**
- * The messages in one payload. A data server receives messages of clients and of other servers on the same
- * port.
+ * The decoded messages of one network frame, which are all of one kind. A data server receives those of
+ * clients and of other servers on the same port.
  */
 export type Batch =
   | (MeantFor & { readonly type: 'client'; readonly messages: readonly ClientMessage[] })
@@ -21,12 +21,16 @@ interface MeantFor {
   readonly cluster?: string | undefined
 }
 
-/** The batches that a data server accepts. Replies are not among them. */
+/**
+ * The batches that a data server accepts: requests of clients, and messages of other servers. Replies to
+ * clients are excluded.
+ */
 export type RequestBatch = Exclude<Batch, { readonly type: 'server' }>
 
 /**
- * Decodes a payload for a data server. Replies are refused before they are read, because the maps in them are
- * JSON, which is expensive to parse.
+ * Decodes a batch of messages that a data server has received. A batch of replies, which only a client should
+ * get, is refused before it is decoded. Replies can contain cluster maps in JSON, which are expensive to
+ * parse.
  *
  * @throws {CodecError} the payload is not for a data server.
  */
@@ -35,7 +39,12 @@ export function decodeRequests(payload: Uint8Array): RequestBatch {
   return decodeBatch(payload) as RequestBatch
 }
 
-/** Decodes a payload of any family. @throws {CodecError} there is no such family. */
+/**
+ * Decodes a batch of messages of any family: requests of a client, replies to a client, or messages between
+ * servers.
+ *
+ * @throws {CodecError} the payload names an unknown family.
+ */
 export function decodeBatch(payload: Uint8Array): Batch {
   const reader = new FieldReader(payload)
   const first = reader.byte()

@@ -1,7 +1,7 @@
 /**
- * Encodes messages between data servers. One payload carries the messages of all chains that two servers
- * share. It begins with the family byte. Each message then has its chain, its kind and its fields, of which
- * the epoch is the first.
+ * Encodes messages between data servers. One payload (the content of a network frame) carries messages of all
+ * chains that the two servers share. Its first byte marks it as traffic between servers. Each message then
+ * has its chain's name, a byte for its type, and its fields, beginning with the epoch.
  */
 
 import { configFromJson, configToJson } from '../chain-config.ts'
@@ -75,8 +75,8 @@ const KIND = {
 } as const satisfies Record<PeerMessage['type'], number>
 
 /**
- * Encodes one iteration's messages to one server. They are split into payloads that fit the receiver's
- * limits.
+ * Encodes the messages for one server that one iteration of the event loop has produced. They are split into
+ * several payloads if one would exceed the receiver's limits.
  */
 export const encodeChainPayloads = (items: readonly ChainItem[], cluster = ''): Uint8Array[] =>
   encodePayloads(FAMILY.chain, items, CHAIN_MESSAGES_MAX, writeChainItem, cluster)
@@ -185,7 +185,10 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
   }
 }
 
-/** Writes a message between the two chains of a move. */
+/**
+ * Writes a message with which two chains move slots (hash ranges of keys) between them, such as
+ * `slots-request`.
+ */
 function writeSlotsMessage(
   to: FieldWriter,
   message: Extract<ChainMessage, { type: `slots-${string}` }>,
@@ -225,7 +228,8 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
 
 function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): void {
   writeCounts(to, message.attempt, message.commit, message.received)
-  // `echo` is negative until the first append has arrived, because there is no time to echo yet.
+  // `echo` returns the send time of an `append`, so that the predecessor can measure the round trip. It is
+  // negative before the first `append` has arrived, and is then left out.
   to.flag(message.echo >= 0)
   if (message.echo >= 0) to.millis(message.echo)
 }

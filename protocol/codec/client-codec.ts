@@ -1,7 +1,7 @@
 /**
- * Encodes messages between native clients and data servers. A payload has its family, and then for each
- * message its kind and its fields. The most frequent messages have short kinds of their own, without the
- * fields that would be empty.
+ * Encodes the messages between our client library and data servers. The first byte of a payload says whether
+ * it holds requests or replies. Each message then has a byte for its kind, and its fields. The most frequent
+ * messages have short forms, which omit the fields that would be empty.
  */
 
 import type { ClientMessage, RequestIdentity, ServerMessage } from '../client-messages.ts'
@@ -52,9 +52,10 @@ import { CodecError, FieldReader, tooManyMessages, unknownKind } from './fields.
 import { encodePayloads, FAMILY, familyIn } from './payloads.ts'
 
 /**
- * The kinds of client messages. Three are short forms: `strong-get` is a strong read of one key without a
- * session token, `delegated-get` also requests a delegation, and `plain-put` is a put without condition and
- * expiry.
+ * The byte that starts each kind of client message. Three kinds are short forms of frequent requests:
+ * - `strong-get`: a strong read of one key, without a minimum seq.
+ * - `delegated-get`: the same, but it also asks for the right to cache the key.
+ * - `plain-put`: a put without a condition and without an expiry.
  */
 const CLIENT = {
   'strong-get': 0,
@@ -71,9 +72,11 @@ const CLIENT = {
 } as const
 
 /**
- * The kinds of server messages. `value` has at most one committed value, and `delegated-value` adds a
- * delegation. `written` is a write result without a number. `changes-moved` is a changefeed page that ends at
- * a slot move.
+ * The byte that starts each kind of server message. Some kinds are special forms of a reply:
+ * - `value`: the result of a read with at most one value, which is committed.
+ * - `delegated-value`: the same, with the right to cache the key.
+ * - `written`: the result of a write that returns no number, unlike an increment.
+ * - `changes-moved`: a page of changes that ends where keys move between chains.
  */
 const SERVER = {
   value: 0,
@@ -92,12 +95,16 @@ const SERVER = {
 
 const STRONG = { type: 'strong' } as const
 const STRONG_OPTIONS = { consistency: STRONG, atLeast: NO_SEQ } as const
-/** Encodes "no session". No session has the id 0, because an id is the seq of an entry. */
+/**
+ * The session id that is sent for a write without a session. A real id is never 0, because it is the seq of
+ * the entry that opened the session.
+ */
 const NO_SESSION = 0
 
 /**
- * Encodes one iteration's messages to one server, split into payloads that fit the receiver's limits.
- * `encodePayloads` explains `cluster`.
+ * Encodes a client's messages to one server, split into payloads that fit the receiver's limits.
+ *
+ * @param cluster - the id of the cluster that the messages are for, or '' if the client does not know it yet.
  */
 export const encodeClientPayloads = (messages: readonly ClientMessage[], cluster = ''): Uint8Array[] =>
   encodePayloads(FAMILY.client, messages, CLIENT_MESSAGES_MAX, writeClientMessage, cluster)
@@ -117,7 +124,7 @@ export function decodeClientBatch(payload: Uint8Array): ClientMessage[] {
   return readClientMessages(reader)
 }
 
-/** Encodes one iteration's replies to one client, split into payloads that fit the receiver's limits. */
+/** Encodes a server's pending replies to one client, split into payloads that fit the receiver's limits. */
 export const encodeServerPayloads = (messages: readonly ServerMessage[]): Uint8Array[] =>
   encodePayloads(FAMILY.server, messages, SERVER_MESSAGES_MAX, writeServerMessage)
 
@@ -187,7 +194,7 @@ function writeHead(to: FieldWriter, kind: number, call: number): void {
   to.count(call)
 }
 
-/** Writes a message about one delegation. */
+/** Writes a `recall` or `returned` message. These end a client's right to cache one key. */
 function writeDelegated(
   to: FieldWriter,
   kind: number,
@@ -258,7 +265,8 @@ function readIdentity(reader: FieldReader): RequestIdentity | null {
   const requestNumber = readNumber(reader)
   const answeredBelow = readNumber(reader)
   const after = reader.list(readNumber)
-  // `after` names at most one earlier write for each slot.
+  // `after` lists the writes that must be applied before this one. A client names at most one for each hash
+  // slot, so a longer list is malformed.
   if (after.length > SLOT_COUNT) throw new CodecError(`a write that follows ${after.length} others`)
   if (after.length === 0) return { session: asSessionId(session), requestNumber, answeredBelow }
   return { session: asSessionId(session), requestNumber, answeredBelow, after }

@@ -1,4 +1,4 @@
-/** Encodes the entries of a chain. They have the same bytes in an append and in the log. */
+/** Encodes the entries of a chain's log. An entry has the same bytes in an `append` message and on disk. */
 import type { Entry, Origin, SessionChange, Write } from '../entry.ts'
 import {
   asEpoch,
@@ -16,11 +16,15 @@ import { readWriteResult, writeWriteResult } from './command-fields.ts'
 import { beginPayload, FieldWriter } from './field-writer.ts'
 import { CodecError, FieldReader, UnreadableError, unknownKind } from './fields.ts'
 
-/** Written when an entry has no origin. Sessions start from 1, because they are the seq of an entry. */
+/**
+ * Written in place of a session id if the entry does not record a client's request (its `origin`). A real id
+ * is never 0, because it is the seq of the entry that opened the session.
+ */
 export const NO_ORIGIN = 0
 /**
- * Flags that say how an entry changes the session table; 0 means no change. The flag `MOVES` says that the
- * fields `shift` and `copied` follow.
+ * Bits of an entry's flag byte. They say how the entry changes the table of client sessions; 0 means no
+ * change. The bit `MOVES` in the same byte says that `shift` and `copied` follow, two fields that are needed
+ * after keys have moved between chains.
  */
 const SESSIONS = { some: 1, opens: 2, expired: 4, owner: 8 } as const
 const MOVES = 16
@@ -43,7 +47,10 @@ export const unreadableIn = (chain: ChainId, error: unknown): unknown =>
 interface EncodedEntries {
   readonly entries: readonly Entry[]
   readonly bytes: Uint8Array
-  /** Number of items of the lists inside the entries. */
+  /**
+   * Total number of list items, such as writes, in these entries. It counts against the receiver's limit on
+   * items in one payload.
+   */
   readonly items: number
 }
 
@@ -53,7 +60,8 @@ interface EncodedEntries {
  */
 let last: EncodedEntries = { entries: [], bytes: new Uint8Array(0), items: 0 }
 /**
- * Entries are encoded while the main writer is in the middle of an append, so they need a separate writer.
+ * A second writer, for entries. The shared writer cannot be used, because it is in the middle of an `append`
+ * message when the entries are encoded.
  */
 const writer = new FieldWriter()
 
@@ -111,8 +119,9 @@ export function decodeEntries(bytes: Uint8Array): Entry[] {
 }
 
 /**
- * Decodes a log record up to the first unreadable entry, and returns that entry's position too. Later entries
- * cannot be read, because the length of the unreadable one is unknown.
+ * Decodes the entries in one record of the log on disk, and stops at the first entry that cannot be decoded.
+ * Also returns that entry's position. Later entries cannot be found, because the length of the bad one is
+ * unknown.
  */
 export function decodeReadable(bytes: Uint8Array): {
   readonly entries: readonly Entry[]
@@ -149,7 +158,8 @@ function readEntry(reader: FieldReader): Entry {
   const origin = readOrigin(reader)
   const changes = readSessionChange(reader)
   const writes = reader.list(readWrite)
-  // Fast path for nearly every entry: an object spread would allocate more.
+  // Nearly every entry changes no session. Build it directly, because the object spread of the general case
+  // allocates more.
   if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
   return { epoch, seq, origin, writes, ...changes }
 }

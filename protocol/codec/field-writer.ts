@@ -1,6 +1,6 @@
 /**
- * Writes what a `FieldReader` reads. The whole process shares one writer, so each payload must be written
- * from `begin` to `end` synchronously.
+ * Encodes the fields of messages as bytes, which a `FieldReader` decodes. The whole process shares one
+ * writer, so there must be no `await` between `begin` and `end`.
  */
 import type { Key, Millis } from '../ids.ts'
 import { isCount, isMillis } from '../limits.ts'
@@ -20,7 +20,10 @@ export class FieldWriter {
   #view = new DataView(this.#bytes.buffer)
   #start = 0
   #at = 0
-  /** Number of items of all lists in this payload so far. A `FieldReader` bounds it. */
+  /**
+   * Total number of items in all lists written since `begin`. The sender tracks it because the receiver
+   * refuses a payload with too many.
+   */
   items = 0
 
   /** Begins a payload, and discards an unfinished one. */
@@ -47,7 +50,7 @@ export class FieldWriter {
     return payload
   }
 
-  /** Writes one byte: a kind, or bits. */
+  /** Writes one byte, such as a message's type code or a set of flags. */
   byte(n: number): void {
     this.#makeRoom(1)
     this.#bytes[this.#at++] = n
@@ -124,7 +127,10 @@ export class FieldWriter {
     this.bytes(new TextEncoder().encode(text))
   }
 
-  /** Writes a short text that is nearly always ASCII, such as a name. The bytes are those of `text`. */
+  /**
+   * Writes a short string that is nearly always ASCII, such as a chain's name. It produces the same bytes as
+   * the method `text`.
+   */
   name(name: string): void {
     const { length } = name
     if (length >= 0x80) return this.text(name)

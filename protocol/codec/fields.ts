@@ -43,7 +43,10 @@ const CHARACTERS_MAX = 4096
 const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
-/** Caches the last name read of each length. Nearly all payloads name the same cluster and the same chain. */
+/**
+ * For each length, the last name that was decoded. Nearly all messages name the same cluster and the same
+ * chain, so their strings can be reused.
+ */
 const lastNames: string[] = new Array(SHORT_BYTES).fill('')
 
 /** Reads the fields of a payload in order, and checks each. */
@@ -88,7 +91,7 @@ export class FieldReader {
     return this.#items
   }
 
-  /** Returns a view of the bytes that have been read since `at` had this value. */
+  /** Returns the bytes from offset `at` up to the current read position, without copying them. */
   since(at: number): Uint8Array {
     return this.#bytes.subarray(at, this.#at)
   }
@@ -155,7 +158,10 @@ export class FieldReader {
   }
 
   /**
-   * @param bytesMax - a bound for text that will be parsed, because a parser needs many times as much memory.
+   * Reads a UTF-8 string.
+   *
+   * @param bytesMax - the longest string that is accepted. Set it for text that will be parsed, such as JSON,
+   * because parsing needs many times the text's size in memory.
    */
   text(bytesMax = Number.POSITIVE_INFINITY): string {
     const length = this.count()
@@ -168,7 +174,10 @@ export class FieldReader {
     }
   }
 
-  /** Reads a short text that is nearly always the same. */
+  /**
+   * Reads a short string that is nearly always the same, such as a chain's name. If it equals the last one of
+   * its length, that string is reused.
+   */
   name(): string {
     const from = this.#at
     const length = this.count()
@@ -208,8 +217,8 @@ export class FieldReader {
   }
 
   /**
-   * Reads the length of a list. It is checked against the remaining bytes, so that a wrong length allocates
-   * nothing.
+   * Reads the length of a list. A length above the number of remaining bytes is refused, so that a false
+   * length cannot make us allocate a huge array.
    */
   listLength(): number {
     const length = this.count()
@@ -222,7 +231,8 @@ export class FieldReader {
   /** Reads a length and then that many items. */
   list<Item>(readItem: (reader: FieldReader) => Item): Item[] {
     const length = this.listLength()
-    // A first `push` would allocate room for sixteen more items, and keep it.
+    // Use an array literal for a single item. `push` on an empty array would reserve memory for sixteen more
+    // items, and the array would keep it.
     if (length === 1) return [readItem(this)]
     const items: Item[] = []
     for (let i = 0; i < length; i++) items.push(readItem(this))
@@ -255,8 +265,8 @@ function isAscii(text: string): boolean {
 const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Array.from({ length }, () => 0))
 
 /**
- * Builds a key's string in one call. A concatenated string would be copied when it is first used as the key
- * of a Map.
+ * Converts a key's bytes to a string with one character per byte. It builds the string in one call, because
+ * V8 would copy a concatenated string when it is first used as the key of a Map.
  */
 function latin1(bytes: Uint8Array, from: number, end: number): string {
   const codes = codesByLength[end - from]
@@ -279,8 +289,8 @@ let slabView = new DataView(slab)
 let slabUsed = 0
 
 /**
- * Copies a small value into a shared buffer. One ArrayBuffer for each value would cost more than the rest of
- * an entry.
+ * Copies a small value into a buffer that many values share. Allocating an ArrayBuffer for each value would
+ * cost more than the rest of its log entry.
  */
 function copySmall(payload: DataView, at: number, length: number): Uint8Array {
   if (slabUsed + length > SLAB_BYTES) {

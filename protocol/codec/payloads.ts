@@ -3,12 +3,16 @@ import { beginPayload, type FieldWriter } from './field-writer.ts'
 import type { FieldReader } from './fields.ts'
 
 /**
- * The first byte of every payload, which names the family of its messages. `cluster` is a prefix: it is
- * followed by the id of the cluster that the messages are for, and then by their real family.
+ * The first byte of every payload (batch of messages). It says what the messages are: requests of a `client`,
+ * replies of a `server`, or `chain` messages between servers. `cluster` is only a prefix: it is followed by
+ * the id of the cluster that the messages are for, and then by one of the other three bytes.
  */
 export const FAMILY = { client: 1, server: 2, chain: 3, cluster: 4 } as const
 
-/** Reads the family of a payload's messages, and skips the cluster id if there is one. */
+/**
+ * Reads the byte that says whether a payload holds requests, replies or messages between servers (`FAMILY`).
+ * A cluster id before that byte is skipped.
+ */
 export function familyIn(reader: FieldReader): number {
   const family = reader.byte()
   if (family !== FAMILY.cluster) return family

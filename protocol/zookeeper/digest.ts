@@ -20,7 +20,10 @@ export function digestIdOf(userAndPassword: string | Uint8Array): string {
 
 const rotated = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
 
-/** Computes SHA-1 (FIPS 180-4), because a core may not use `node:crypto`. */
+/**
+ * Computes SHA-1 (FIPS 180-4). It is implemented here because the deterministic state machines import this
+ * file, and they may not use Node.js modules such as `node:crypto`.
+ */
 function sha1(message: Uint8Array): Uint8Array {
   const padded = new Uint8Array((message.length + 8 + 64) & ~63)
   padded.set(message)

@@ -1,10 +1,14 @@
 import { intAt, JuteError } from './jute.ts'
 
-/** ZooKeeper's `jute.maxbuffer`: bytes of a whole packet, without its length. */
+/**
+ * The default size limit of a packet, not counting its length prefix. ZooKeeper calls this setting
+ * `jute.maxbuffer`.
+ */
 export const PACKET_BYTES_MAX = 0xfffff
 /**
- * The largest allowed `jute.maxbuffer`. It is limited because a coordinator replicates a write in one
- * message, and buffers whole replies for slow clients.
+ * The highest value to which the packet size limit (ZooKeeper's `jute.maxbuffer`) may be raised. There is a
+ * maximum because a coordinator replicates a write in one message, and buffers whole replies for slow
+ * clients.
  */
 export const PACKET_BYTES_MOST = 16 * 1024 * 1024
 
@@ -38,7 +42,8 @@ export class FrameSplitter {
   push(chunk: Uint8Array): Uint8Array[] {
     const packets: Uint8Array[] = []
     if (this.#length === 0) {
-      // Most chunks consist of whole packets.
+      // Fast path: most chunks consist of whole packets, so cut the packets straight from the chunk without
+      // buffering it.
       const taken = this.#cut(chunk, chunk.length, packets)
       if (taken < chunk.length) this.#append(chunk.subarray(taken))
     } else {

@@ -1,7 +1,8 @@
 /**
- * Jute, ZooKeeper's binary encoding. It is big-endian and has no tags, and a record is its fields one after
- * the other. Layouts are data: one reader and one writer follow them, and the static types are derived from
- * them.
+ * Jute, ZooKeeper's binary encoding. It is big-endian, and a record is its fields one after the other,
+ * without tags. Each kind of record is described by a layout: a list of its fields' names and types. One
+ * generic reader and one generic writer follow the layouts, and the TypeScript types are derived from them
+ * too.
  */
 
 /**
@@ -14,7 +15,7 @@ export class JuteError extends Error {
   }
 }
 
-/** The value of each scalar type. */
+/** The TypeScript type of each scalar type in ZooKeeper's encoding. */
 interface ScalarValues {
   bool: boolean
   /** A bool that may be missing at the very end of a packet. It is `null` then. */
@@ -22,7 +23,10 @@ interface ScalarValues {
   int: number
   /** 64 bits as a number, for zxids and times. Values outside ±(2^53 - 1) are malformed. */
   long: number
-  /** 64 bits as a bigint, for session ids, which use the upper byte. */
+  /**
+   * A 64-bit integer, read as a bigint. Session ids need this, because they use the top byte and so do not
+   * fit into a JavaScript number.
+   */
   id: bigint
   /** Bytes. Null (-1) differs from empty. The value is a view into the packet: copy what you keep. */
   buffer: Uint8Array | null
@@ -34,17 +38,26 @@ interface ScalarValues {
 }
 export type Scalar = keyof ScalarValues
 
-/** A vector; null (-1) reads as the empty one. The declaration files of the records need this export. */
+/**
+ * The type of a field that is a list. A null list (length -1) is read as an empty one. The interface is
+ * exported only because the generated `.d.ts` files refer to it.
+ */
 export interface VectorOf<Item extends FieldType = FieldType> {
   readonly vectorOf: Item
 }
 
-/** A field whose layout depends on its own content. Only `multi` needs it. */
+/**
+ * A field with its own functions to read and write it, because its layout depends on its content. Only the
+ * operation list of a `multi` transaction and its results need this.
+ */
 export interface CustomField<Value> {
   readonly read: (reader: JuteReader) => Value
   readonly write: (writer: JuteWriter, value: Value) => void
 }
-/** A custom field with a value of unknown type. `never` keeps callers from writing an unchecked value. */
+/**
+ * A `CustomField` whose value type is not known. `write` takes `never`, so that a caller cannot pass a value
+ * without an explicit cast.
+ */
 interface AnyCustomField {
   readonly read: (reader: JuteReader) => unknown
   readonly write: (writer: JuteWriter, value: never) => void
@@ -86,8 +99,8 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const encoder = new TextEncoder()
 
 /**
- * Reads a big-endian signed int. Packets are small and many, and a `DataView` for each would cost more than
- * the rest.
+ * Reads a big-endian signed 32-bit integer. It avoids `DataView`, because creating one for each small packet
+ * would cost more than decoding the packet.
  */
 export const intAt = (bytes: Uint8Array, at: number): number =>
   ((bytes[at] as number) << 24) |
@@ -102,7 +115,7 @@ function putInt(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value
 }
 
-/** Writes 64 bits, as `long` does, over eight existing bytes. */
+/** Overwrites the eight bytes at offset `at` with a big-endian 64-bit integer. */
 export function putLong(bytes: Uint8Array, at: number, value: number): void {
   const high = Math.floor(value / TWO_TO_32)
   putInt(bytes, at, high)
@@ -317,7 +330,8 @@ export function writeFields(writer: JuteWriter, layout: Layout, value: object): 
   }
 }
 
-// The compiler has checked the value against the layout, hence the assertions below.
+// The casts below are safe, because the compiler has checked the value against its layout where the record
+// was passed in.
 function writeNested(writer: JuteWriter, type: Exclude<FieldType, Scalar>, value: unknown): void {
   if ('fields' in type) {
     writeFields(writer, type, value as object)

@@ -25,8 +25,9 @@ import {
 } from './records.ts'
 
 /**
- * Operations of a multi. `resultCode` is the type in the result's header. It is 15 for every create that
- * returns a Stat.
+ * The operations that a `multi` (ZooKeeper's transaction) may contain. `code` identifies an operation in the
+ * request, and `resultCode` in the reply. All creates that return the znode's metadata share the result code
+ * 15.
  */
 export const MULTI_OPS = {
   create: { code: 1, request: CREATE_REQUEST, resultCode: 1, result: PATH_RECORD },
@@ -38,7 +39,10 @@ export const MULTI_OPS = {
   createTTL: { code: 21, request: CREATE_TTL_REQUEST, resultCode: 15, result: PATH_AND_STAT },
 } as const satisfies MultiTable
 
-/** Operations of a multiRead. A request that mixes them with the operations of a multi is malformed. */
+/**
+ * The operations that a `multiRead` (a batch of reads) may contain. A request that mixes them with the write
+ * operations of a `multi` is malformed.
+ */
 const MULTI_READ_OPS = {
   getData: { code: 4, request: PATH_AND_WATCH, resultCode: 4, result: DATA_RESPONSE },
   getChildren: { code: 8, request: PATH_AND_WATCH, resultCode: 8, result: CHILDREN_RESPONSE },
@@ -66,7 +70,9 @@ export type MultiOp = OpIn<typeof MULTI_OPS>
  */
 type MultiErrorResult = { readonly type: 'error'; readonly err: number }
 export type MultiResult = ResultIn<typeof MULTI_OPS> | MultiErrorResult
-/** Each read succeeds or fails by itself. */
+/**
+ * The result of one read in a `multiRead` request. Each read succeeds or fails independently of the others.
+ */
 export type MultiReadResult = ResultIn<typeof MULTI_READ_OPS> | MultiErrorResult
 
 const MULTI_HEADER = record('MultiHeader', [
@@ -99,8 +105,9 @@ function opsField<Table extends MultiTable>(table: Table): CustomField<readonly 
 }
 
 /**
- * Encodes and decodes the results of a multi. If several operations share a result code, the result is
- * decoded as the operation whose own code equals it.
+ * Encodes and decodes the results of a `multi` transaction. Several operations may share a result code:
+ * `create2`, `createContainer` and `createTTL` all reply with 15. Such a result is decoded as the operation
+ * whose request has that code, here `create2`.
  */
 function resultsField<Table extends MultiTable>(
   table: Table,

@@ -33,7 +33,7 @@ interface OpRow {
   readonly code: number
   readonly request: Layout
   readonly response: Layout
-  /** Whether it goes through the replicated log. */
+  /** Whether the operation must go through the coordinators' replicated log. */
   readonly isWrite: boolean
 }
 
@@ -107,7 +107,10 @@ export type WatcherType = (typeof WATCHER_TYPES)[keyof typeof WATCHER_TYPES]
 /** The only connection state that a server sends in a watch event. */
 export const SYNC_CONNECTED = 3
 
-/** Flags of creates. Only createTTL uses the last two, and only createContainer uses `container`. */
+/**
+ * The values of the `flags` field of a create request. Only the operation createTTL uses the two TTL values,
+ * and only createContainer uses `container`.
+ */
 export const CREATE_FLAGS = {
   persistent: 0,
   ephemeral: 1,

@@ -10,12 +10,21 @@ import { OPS, opNameOf, XIDS } from './ops.ts'
 import type { ConnectRequest, ConnectResponse, ReplyHeader, WatcherEvent } from './records.ts'
 import { CONNECT_REQUEST, CONNECT_RESPONSE, REPLY_HEADER, REQUEST_HEADER, WATCHER_EVENT } from './records.ts'
 
-/** A request: any packet after the first one. */
+/**
+ * A decoded request of a ZooKeeper client. Every packet of a connection is one, except the first, which opens
+ * the session.
+ */
 type DecodedRequest =
   | { readonly type: 'request'; readonly xid: number; readonly request: Request }
-  /** The server replies Unimplemented, and closes the connection. */
+  /**
+   * The operation code is unknown. The server replies with the error Unimplemented, and closes the
+   * connection.
+   */
   | { readonly type: 'unknown-op'; readonly xid: number; readonly code: number }
-  /** The server replies MarshallingError, and the connection stays open. */
+  /**
+   * The request's body cannot be decoded. The server replies with the error MarshallingError, and the
+   * connection stays open.
+   */
   | { readonly type: 'malformed'; readonly xid: number; readonly message: string }
 
 /**

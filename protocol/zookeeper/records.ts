@@ -42,7 +42,9 @@ export const CONNECT_REQUEST = record('ConnectRequest', [
 export type ConnectRequest = RecordOf<typeof CONNECT_REQUEST>
 
 /**
- * Answer with `readOnly` if and only if the request had it: the C client waits for 37 bytes, go-zk for 36.
+ * The reply to the first packet of a connection. It must have the byte `readOnly` if and only if the request
+ * had it. Clients expect an exact length: ZooKeeper's C client waits for 37 bytes, and the Go client go-zk
+ * for 36.
  */
 export const CONNECT_RESPONSE = record('ConnectResponse', [
   ['protocolVersion', 'int'],
@@ -112,8 +114,8 @@ export const SET_WATCHES_REQUEST = record('SetWatchesRequest', [
   ['child', vectorOf('ustring')],
 ])
 /**
- * The last two lists are persistent watches. They are restored without sending the events that the client has
- * missed.
+ * The request with which a client registers its watches again after it has reconnected. The last two lists
+ * are persistent watches. For those, the server does not send the events that the client has missed.
  */
 export const SET_WATCHES2_REQUEST = record('SetWatches2Request', [
   ['relativeZxid', 'long'],
@@ -143,7 +145,10 @@ export const SET_ACL_REQUEST = record('SetAclRequest', [
   ['acl', vectorOf(ACL)],
   ['version', 'int'],
 ])
-/** `ttlMs` has the full 64 bits, so that the server can check any value. */
+/**
+ * The request that creates a znode with a time to live. `ttlMs` is read as a bigint (type `id`), so that the
+ * server can check the range of any 64-bit value itself.
+ */
 export const CREATE_TTL_REQUEST = record('CreateTtlRequest', [
   ['path', 'ustring'],
   ['data', 'buffer'],
@@ -152,8 +157,9 @@ export const CREATE_TTL_REQUEST = record('CreateTtlRequest', [
   ['ttlMs', 'id'],
 ])
 /**
- * The members are given as text: joining ones as `server.4=host:peer:election;client,...`, leaving ones by
- * number, or a whole new list. A `currentConfigId` of -1 matches any configuration.
+ * The request that adds or removes coordinators. They are given as text: joining ones as
+ * `server.4=host:peer:election;client,...`, leaving ones by number, or a whole new list. A `currentConfigId`
+ * of -1 matches any configuration.
  */
 export const RECONFIG_REQUEST = record('ReconfigRequest', [
   ['joining', 'ustring'],
