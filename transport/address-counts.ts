@@ -52,7 +52,10 @@ export class AddressCounts {
   }
 }
 
-/** Returns the unit to which limits apply: an IPv4 address, or the /64 network of an IPv6 address. */
+/**
+ * Returns the key under which connections from this address are counted: the address itself for IPv4, and its
+ * /64 network for IPv6.
+ */
 export function networkOf(address: string): string {
   if (address.startsWith('::ffff:')) return address.slice('::ffff:'.length)
   if (!address.includes(':')) return address

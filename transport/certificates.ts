@@ -23,25 +23,34 @@ const isMembers = (subject: Subject): boolean => unitsOf(subject).includes(MEMBE
 const subjectShown = (socket: Socket): Subject | null =>
   socket instanceof TLSSocket && socket.authorized ? (socket.getPeerCertificate().subject ?? null) : null
 
-/** Whether the peer has presented a verified certificate with OU=member. */
+/**
+ * Whether the peer is a process of the cluster: it has presented a verified certificate whose organizational
+ * unit (OU) is `member`.
+ */
 export function isMembersSocket(socket: Socket): boolean {
   const subject = subjectShown(socket)
   return subject !== null && isMembers(subject)
 }
 
-/** Whether a certificate, given in PEM, has OU=member. */
+/**
+ * Whether a certificate, given in PEM, belongs to a process of the cluster: its organizational unit (OU) is
+ * `member`.
+ */
 export const isMembersCertificate = (pem: string | Uint8Array): boolean =>
   isMembers((new X509Certificate(pem).toLegacyObject() as PeerCertificate).subject)
 
 export class Certificates {
-  /** The users of the cluster. If null, only members of the cluster may connect. */
+  /** The users of the cluster. If null, only the cluster's own processes may connect. */
   readonly users: UserDirectory | null
 
   constructor(users: UserDirectory | null) {
     this.users = users
   }
 
-  /** @returns the principal that the peer's certificate names, or the reason why the peer is refused. */
+  /**
+   * @returns the identity and rights of the user or server that the peer's certificate names, or a text that
+   * says why the peer is refused.
+   */
   principalOf(socket: Socket): Principal | string {
     const subject = subjectShown(socket)
     if (subject === null) return 'has shown no certificate'

@@ -14,7 +14,11 @@ import type { TlsOptions, TlsSource } from './tls-options.ts'
  */
 const contexts = new WeakMap<TlsOptions, SecureContext>()
 
-/** @throws if the files hold no certificate or key, or the two do not belong together. */
+/**
+ * Returns the cached TLS context for these options, or creates it.
+ *
+ * @throws if the files hold no certificate or key, or the two do not belong together.
+ */
 export function contextOf(options: TlsOptions): SecureContext {
   const known = contexts.get(options)
   if (known !== undefined) return known

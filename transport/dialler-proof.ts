@@ -3,15 +3,15 @@ import { ScramClient, ScramError } from '../protocol/scram.ts'
 import { NODE_SCRAM, type Prover } from './node-scram.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
-/** The hello frames of both sides, which are exchanged before authentication. */
+/** The two hellos: the first frame that each side of a connection sends, before authentication. */
 export interface Hellos {
   readonly dialler: Hello
   readonly listener: Hello
 }
 
 /**
- * Returns the hash of both hellos. The SCRAM proof covers it, so authentication fails if a hello was changed
- * in transit.
+ * Returns the hash of both hellos (the first frame of each side). The SCRAM login covers this hash, so it
+ * fails if an attacker has changed a hello in transit.
  */
 export function bindingOf({ dialler, listener }: Hellos): Uint8Array {
   return NODE_SCRAM.sha256(Buffer.concat([encodeHello(dialler), encodeHello(listener)]))
@@ -65,7 +65,8 @@ export class DiallerProof {
     if (this.#waitsFor === 'key') throw new FrameError('says more than it was asked')
     const challenge = this.#scram.onChallenge(text)
     this.#waitsFor = 'key'
-    // No input from the network can make this fail. If it fails, that is a bug, which ends the process.
+    // This promise has no error handler on purpose. No input from the network can make it fail, so a failure
+    // is a bug and should end the process.
     void this.#prover.salted(challenge).then((salted) => {
       this.#waitsFor = 'verdict'
       this.#connection.sendProof(this.#scram.proof(salted))

@@ -1,7 +1,8 @@
 /**
  * Authenticates incoming connections with SCRAM (protocol/scram.ts). To slow down password guessing, the
- * reply to a wrong proof is delayed. While too many such replies to one address are delayed, all users from
- * that address are refused. Servers of the cluster are not, because their secret cannot be guessed.
+ * reply to a wrong password is delayed. An attacker could guess over many connections at once, so all logins
+ * from an address are refused while it has too many delayed replies. The cluster's own servers are exempt,
+ * because their secret cannot be guessed.
  */
 
 import { MEMBER, type Principal } from '../protocol/access.ts'
@@ -24,7 +25,10 @@ export interface GateOptions {
 }
 
 const REFUSAL_MS = 1000
-/** Most delayed replies to wrong proofs for one address (in IPv6: for one network). */
+/**
+ * Most failed logins from one address (in IPv6: one network) that may wait for their delayed reply. Further
+ * logins of users from there are refused without a check.
+ */
 const WRONG_PER_ADDRESS_MAX = 16
 /** Longest user name that we repeat in the log. */
 const NAME_SHOWN = 64
@@ -40,14 +44,16 @@ interface GateCall {
 
 export class Gate {
   readonly #options: GateOptions
-  /** Number of wrong proofs that wait for their answer, by network. */
+  /**
+   * For each client address or IPv6 network, the number of failed logins whose reply is still being delayed.
+   */
   readonly #wrong = new Map<string, number>()
 
   constructor(options: GateOptions) {
     this.#options = options
   }
 
-  /** Starts to authenticate a peer that has sent its hello. */
+  /** Starts to authenticate a peer that has sent its first frame, the hello. */
   ask(call: GateCall): GateVisit {
     return new GateVisit(this, call)
   }
@@ -57,7 +63,10 @@ export class Gate {
     return new ScramServer({ primitives: NODE_SCRAM, users, unknownUsersKey, binding: bindingOf(hellos) })
   }
 
-  /** Whether all users are known. If not, a proof that is refused now may be accepted soon. */
+  /**
+   * Whether the list of users has been loaded completely. If not, a login that is refused now may succeed
+   * soon.
+   */
   get isComplete(): boolean {
     return this.#options.users.isComplete?.() ?? true
   }
@@ -66,7 +75,10 @@ export class Gate {
     return (this.#wrong.get(network) ?? 0) >= WRONG_PER_ADDRESS_MAX
   }
 
-  /** Calls `answer` after the delay for a wrong proof. Closing the connection does not shorten the delay. */
+  /**
+   * Delays the reply to a failed login, to slow down password guessing, and then calls `answer`. The failure
+   * counts against `network` for the whole delay, even if the client disconnects.
+   */
   delay(network: string, answer: () => void): void {
     this.#wrong.set(network, (this.#wrong.get(network) ?? 0) + 1)
     setTimeout(() => {
@@ -85,7 +97,10 @@ export class GateVisit {
   readonly #network: string
   readonly #scram: ScramServer
   #waitsFor: 'first' | 'final' | 'nothing' = 'first'
-  /** Whether all users were known when this connection's user was looked up. */
+  /**
+   * Whether the list of users was completely loaded when this user was looked up. If not, a refusal is
+   * reported as temporary.
+   */
   #wasComplete = false
 
   constructor(gate: Gate, call: GateCall) {
@@ -110,7 +125,7 @@ export class GateVisit {
 
   #onText(text: string): ReturnType<GateVisit['onFrame']> {
     const { connection } = this.#call
-    if (this.#waitsFor === 'nothing') return null // its proof was already wrong
+    if (this.#waitsFor === 'nothing') return null // the login has failed, and the refusal is being delayed
     if (this.#waitsFor === 'first') {
       this.#waitsFor = 'final'
       this.#wasComplete = this.#gate.isComplete

@@ -12,9 +12,15 @@ import { TcpConnection } from './tcp-connection.ts'
 
 /** Events that the listener handles. */
 interface InboundEvents {
-  /** Returns why a connection with this hello must be refused, or null to accept the hello. */
+  /**
+   * Checks the peer's hello, its first frame. Returns why the connection must be refused, or null to accept
+   * the hello.
+   */
   refusalOf(hello: Hello): string | null
-  /** Returns why the authenticated peer may not connect under the name in its hello, or null if it may. */
+  /**
+   * Returns why the authenticated peer may not use the node name that it has announced, or null if it may.
+   * For example, a user may not take the name of a server.
+   */
   refusalOfPrincipal(inbound: Inbound): string | null
   /** The connection was accepted, and payloads may follow. */
   onEntered(inbound: Inbound): void
@@ -33,11 +39,11 @@ interface InboundOptions {
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs?: number
   readonly held: HeldBytes
-  /** Null: nobody has to authenticate. */
+  /** Checks the passwords of incoming connections. Null if no password is required. */
   readonly gate: Gate | null
   /**
-   * Authenticates clients by their certificates if `gate` is null. If both are null, every client is
-   * accepted.
+   * Authenticates clients by their TLS certificates, if no password is required (`gate` is null). If both are
+   * null, every client is accepted.
    */
   readonly certificates: Certificates | null
   readonly events: InboundEvents
@@ -73,7 +79,9 @@ export class Inbound {
     })
   }
 
-  /** The name in the peer's hello, or '' until the hello has arrived. */
+  /**
+   * The name that the peer has announced in its first frame (the hello), or '' until that frame has arrived.
+   */
   get peer(): string {
     return this.connection.hello?.from ?? ''
   }

@@ -1,7 +1,9 @@
 /**
- * The envelope that the nats transport puts around a payload. A broker has no links between nodes, and does
- * not report lost messages. So each message names its sender, the incarnation of the sender's stream to this
- * peer, and its number in that incarnation. With these, the receiver detects a loss and drops late messages.
+ * The envelope (header) that the nats transport puts around a payload. Unlike TCP, a broker has no connection
+ * between two nodes, and does not report lost messages. So each message carries three things: its sender, a
+ * random id of the sender's current stream to this peer (the *incarnation*), and its number in that stream.
+ * With these, the receiver detects a loss and drops late messages.
+ *
  * The layout never changes, so that any two releases can exchange their protocol versions.
  */
 
@@ -11,7 +13,8 @@ import type { Versions } from '../protocol/versions.ts'
 export interface Envelope {
   readonly from: string
   /**
-   * The protocol versions that the sender supports. Over tcp they are in the hello, but nats has no hello.
+   * The protocol versions that the sender supports. Every message carries them, because nats has no handshake
+   * in which they could be sent once.
    */
   readonly versions: Versions
   /**
@@ -19,7 +22,7 @@ export interface Envelope {
    * after a loss.
    */
   readonly incarnation: number
-  /** Number of the message in this incarnation, from 0. */
+  /** The sequence number of the message in the sender's current stream, from 0. */
   readonly id: number
   /** The index of this fragment, from 0. `count` is the number of fragments of the message. */
   readonly index: number

@@ -3,7 +3,10 @@ import { isNodeId } from '../protocol/ids.ts'
 import { commonVersion, type Versions } from '../protocol/versions.ts'
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
-/** How many earlier incarnations of a stream are remembered, so that their late messages can be dropped. */
+/**
+ * A sender's stream of messages gets a new id (incarnation) whenever it restarts. This many earlier ids are
+ * remembered, so that late messages with them can be dropped.
+ */
 const RETIRED_MAX = 8
 /** A sender that has been silent for this long is forgotten. */
 const FORGET_MS = 10 * 60_000
@@ -35,8 +38,8 @@ interface Sender {
   /** The number of the next message that we expect. */
   next: number
   /**
-   * Whether `onDown` was already reported for this stream. The next message resumes the stream, whatever its
-   * number.
+   * Whether a break in this sender's messages has already been reported with `onDown`. If so, its next
+   * message is accepted whatever its sequence number.
    */
   interrupted: boolean
   partial: Partial | null
@@ -88,7 +91,8 @@ export class NatsInbox {
 
   #meet({ from, incarnation }: Envelope, version: number): Sender {
     checkSender(from)
-    // A new sender starts without `onDown`, although its stream may have begun before we subscribed.
+    // We may have missed messages that this sender sent before we subscribed. That is not reported as a loss
+    // (`onDown`).
     const sender: Sender = {
       incarnation,
       version,
@@ -105,7 +109,7 @@ export class NatsInbox {
 
   #onFirst(sender: Sender, envelope: Envelope, version: number): void {
     const { from, incarnation, id } = envelope
-    // Drop a late message of an earlier incarnation.
+    // Drop a late message from an earlier stream of this sender, which has since started a new one.
     if (incarnation !== sender.incarnation && sender.retired.includes(incarnation)) return
     if (incarnation === sender.incarnation && id < sender.next) return // a late or duplicate message
     if (envelope.bye) {
@@ -121,8 +125,8 @@ export class NatsInbox {
   }
 
   /**
-   * Calls `onDown` once if messages are missing before this one, and switches to the sender's new incarnation
-   * if there is one.
+   * Checks for a gap before this message, and reports it once with `onDown`. If the sender has restarted its
+   * stream under a new id (incarnation), this also switches to the new stream.
    */
   #noteLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
     const restarted = incarnation !== sender.incarnation
@@ -179,7 +183,7 @@ export class NatsInbox {
     }
   }
 
-  /** Interrupts the stream of a sender whose payload was refused. */
+  /** Reports the link from this sender as broken, because one of its payloads was malformed. */
   refuse(from: string, reason: string): void {
     this.#events.onProtocolError(`${from}: ${reason}`)
     const sender = this.#senders.get(from)
@@ -203,7 +207,10 @@ export class NatsInbox {
     this.#senders.delete(from)
   }
 
-  /** Interrupts every stream after our connection to the broker broke. @returns the names of the senders. */
+  /**
+   * Marks the messages of every sender as interrupted, because our connection to the broker broke and some
+   * may be lost. @returns the names of the senders.
+   */
   interrupt(): string[] {
     for (const sender of this.#senders.values()) {
       this.#dropPartial(sender)

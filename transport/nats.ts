@@ -21,13 +21,13 @@ interface NatsOptions {
   readonly cluster: string
   readonly events: TransportEvents
   /**
-   * `queueBytesMax` limits the unconfirmed bytes of all peers together, because they share one connection to
-   * the broker.
+   * Size limits. Here `queueBytesMax` limits the bytes that we have sent and the broker has not confirmed
+   * yet. It applies to all peers together, because they share one connection to the broker.
    */
   readonly limits?: Partial<TransportLimits>
   /** Timeout of each connection attempt. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
-  /** Default: `VERSIONS`. */
+  /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
   readonly versions?: Versions
 }
 
@@ -38,9 +38,12 @@ const CLOSE_GRACE_MS = 500
  */
 const CONFIRM_BYTES = 256 * 1024
 const SWEEP_MS = 10_000
-/** A stream that was not used for this long is forgotten. Its next message starts a new incarnation. */
+/**
+ * If we send nothing to a peer for this long, we forget the numbering of our messages to it. The next message
+ * starts a new stream, with a new id.
+ */
 const IDLE_MS = 10 * 60_000
-/** Invalid messages on our subject cause at most one log line in this interval. */
+/** Invalid messages that the broker delivers to this node cause at most one log line in this interval. */
 const ERROR_REPORT_MS = 1000
 const DEFAULT_PAYLOAD_BYTES = 1024 * 1024
 
@@ -143,20 +146,21 @@ class NatsTransport implements Transport {
   }
 
   /**
-   * Handles the broker's report that a peer has no subscription. What was sent in that incarnation of the
-   * stream is lost.
+   * Handles the broker's "no responders" reply, which means that a peer is not subscribed. Our messages to it
+   * are lost, so the stream to that peer is ended and the peer is reported as down.
    */
   #onNobodyListens(message: Msg): void {
     const stream = this.#streamsByIncarnation.get(Number(message.subject.split('.').at(-1)))
-    // Ignore a report about an earlier incarnation: its loss has been reported already.
+    // Ignore a reply about a stream that has already ended, because its loss has been reported before.
     if (stream === undefined || message.headers?.code !== 503) return
     this.#endStream(stream.peer)
     this.#options.events.onDown(stream.peer, 'nobody listens on its subject')
   }
 
   /**
-   * Handles a peer that has no protocol version in common with us. We reply with a `bye` envelope, which
-   * contains our versions. A `bye` gets no reply, or the two nodes would reply to each other forever.
+   * Handles a peer that has no protocol version in common with us. We reply with a `bye` (goodbye) message,
+   * from which the peer learns our versions. A `bye` itself gets no reply, or the two nodes would reply to
+   * each other forever.
    */
   #onIncompatible({ from, versions, bye }: Envelope): void {
     const reason = mismatchText(this.#versions, from, versions)
@@ -214,7 +218,10 @@ class NatsTransport implements Transport {
     return stream
   }
 
-  /** Drops the payloads that are queued for the peer. The next `send` starts a new incarnation. */
+  /**
+   * Ends our stream of messages to this peer, and drops those that are still queued. The next `send` starts a
+   * new stream with a new id, by which the peer notices the gap.
+   */
   #endStream(peer: string): void {
     const stream = this.#streams.get(peer)
     if (stream === undefined) return
@@ -260,7 +267,10 @@ class NatsTransport implements Transport {
     }
   }
 
-  /** Asks the broker to confirm what it has read. This bounds the output that this process holds. */
+  /**
+   * Pings the broker once enough bytes were sent. Its reply confirms that it has read them. So we know how
+   * much output may still be buffered in this process, and can limit it.
+   */
   #confirm(): void {
     const threshold = Math.min(CONFIRM_BYTES, this.#limits.queueBytesMax / 4)
     if (this.#confirming || !this.#connected || this.#unconfirmedBytes < threshold) return
@@ -271,7 +281,8 @@ class NatsTransport implements Transport {
       this.#unconfirmedBytes = Math.max(0, this.#unconfirmedBytes - confirmed)
       if (!this.#closed) this.#confirm()
     }
-    // If the connection breaks, the ping fails, and `#onBrokerLost` has already set the count to zero.
+    // If the connection breaks, the ping fails. Subtract nothing then, because `#onBrokerLost` has already
+    // reset `#unconfirmedBytes` to zero.
     this.#connection.flush().then(
       () => onConfirmed(asked),
       () => onConfirmed(0),
@@ -327,7 +338,7 @@ class NatsTransport implements Transport {
     this.#inbox.refuse(peer, reason)
   }
 
-  /** Nodes are reached by their subjects, so addresses are ignored. */
+  /** Does nothing, because the broker routes messages by the node's name and needs no addresses. */
   setAddress(): void {}
 
   async close(): Promise<void> {

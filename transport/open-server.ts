@@ -15,8 +15,8 @@ interface OpenServerTransportOptions extends OpenTransportOptions {
    */
   readonly secure?: ListenerTls | null
   /**
-   * Authenticates tcp clients by their certificates if there is no `gate`. Default: null, every client is
-   * accepted.
+   * Authenticates tcp clients by their TLS certificates, if password authentication (`gate`) is off. Default:
+   * null, every client is accepted.
    */
   readonly certificates?: Certificates | null
 }

@@ -14,8 +14,8 @@ interface SocketServerOptions {
    */
   readonly admits?: (socket: Socket) => boolean
   /**
-   * Text that is sent to a refused connection. It is not sent with TLS, because there was no handshake.
-   * Default: none.
+   * Text that is sent to a refused connection before it is closed. A TLS server does not send it, because it
+   * refuses before the handshake. Default: none.
    */
   readonly farewell?: string
   /** Gets each admitted connection; with TLS, after the handshake. */
@@ -31,7 +31,7 @@ export function createSocketServer(options: SocketServerOptions): Server {
   const handshakes = tls === null ? null : new Handshakes(tls, onSocket)
   return new SocketServer(handshakes, (socket) => {
     if (admits(socket)) return handshakes === null ? onSocket(socket) : handshakes.begin(socket)
-    socket.on('error', () => {}) // `close` follows
+    socket.on('error', () => {}) // ignore errors: the socket is being closed anyway
     if (tls === null && farewell !== '') socket.end(farewell, () => socket.destroy())
     else socket.destroy()
   })
@@ -66,8 +66,8 @@ const SILENCE_MS = 5000
 const HANDSHAKES_MAX = 1000
 
 /**
- * Runs the TLS handshakes of accepted sockets. Its TLS server does not listen itself, so a refused connection
- * costs no handshake.
+ * Runs the TLS handshakes of connections that a plain TCP server has already accepted. TLS is kept separate
+ * from listening so that a connection can be refused before the expensive handshake.
  */
 class Handshakes {
   readonly #tls: ListenerTls

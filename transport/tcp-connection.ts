@@ -17,8 +17,8 @@ import type { IterationFlusher } from './iteration-flusher.ts'
 import { tlsFailureText, unexpectedTlsIn } from './tls-mistakes.ts'
 
 /**
- * Payloads up to this size are copied into one buffer, which is cheaper than one more element of a vectored
- * write.
+ * Payloads up to this size are copied together into one buffer before they are written. That is cheaper than
+ * passing each of them to the socket as a separate buffer.
  */
 const COPY_BYTES_MAX = 32 * 1024
 /**
@@ -41,8 +41,9 @@ const FRAME_TIMEOUT_MS = 60_000
  */
 const READ_ITERATION_BYTES = 128 * 1024
 /**
- * A connection from another server pauses only after it has also used this much time. Under client load an
- * iteration may last 100 ms, and `READ_ITERATION_BYTES` per iteration would slow replication too much.
+ * We regularly pause reading from a connection, so that others get served. A connection from another server
+ * is paused only once it has exceeded both `READ_ITERATION_BYTES` and this much processing time. With the
+ * byte limit alone, replication would be too slow under client load, when each pause may last 100 ms.
  */
 const SERVER_ITERATION_MS = 20
 
@@ -67,7 +68,10 @@ function keepStaging(bytes: number): void {
 }
 
 export interface ConnectionEvents {
-  /** The peer's hello has arrived. Until `accept` is called, later frames go to `onProof`. */
+  /**
+   * The peer's first frame, the hello, has arrived. Until `accept` is called, later frames count as login
+   * messages and go to `onProof`.
+   */
   onHello(hello: Hello): void
   onProof(payload: Uint8Array): void
   /** The remote broke the protocol. `onClosed` follows. */
@@ -79,8 +83,9 @@ export interface ConnectionEvents {
 }
 
 /**
- * One socket that carries frames: first a hello, then authentication if it is required, then payloads.
- * Payloads are sent in one write per iteration. This class never reconnects: its owner does.
+ * One socket that carries length-prefixed frames: first a greeting (the hello), then the login if one is
+ * required, then payloads. All payloads of one iteration of the event loop are sent in one write. This class
+ * never reconnects: its owner does.
  */
 export class TcpConnection {
   readonly #socket: Socket
@@ -94,9 +99,9 @@ export class TcpConnection {
   /** The timeout for the frame that is being received. */
   #frameTimer: NodeJS.Timeout | null = null
   readonly #held: HeldBytes | null
-  /** Bytes read since the last pause. */
+  /** Bytes read since reading was last paused to let other connections run. */
   #readBytes = 0
-  /** The time spent on handling payloads since the last pause. */
+  /** The time spent on handling payloads since reading was last paused to let other connections run. */
   #readMs = 0
   #isPaused = false
   #hello: Hello | null = null
@@ -154,7 +159,7 @@ export class TcpConnection {
     socket.on('close', () => this.#fail('closed'))
   }
 
-  /** The peer's hello, or null until it has arrived. */
+  /** The peer's first frame, with its name and protocol versions, or null until that has arrived. */
   get hello(): Hello | null {
     return this.#hello
   }
@@ -179,8 +184,8 @@ export class TcpConnection {
   }
 
   /**
-   * Queues a payload for the end of this iteration. A full queue closes the connection. @returns false if the
-   * payload was dropped.
+   * Queues a payload, which is written at the end of this iteration of the event loop. If the queue is full,
+   * the connection is closed. @returns false if the payload was dropped.
    */
   send(payload: Uint8Array): boolean {
     if (this.#over || this.#failure !== '') return false
@@ -222,7 +227,8 @@ export class TcpConnection {
   }
 
   /**
-   * Writes the queue in one vectored write. Small payloads are copied together, large ones stay as they are.
+   * Writes all queued payloads to the socket together. Small payloads are first copied into one buffer; large
+   * ones are passed without copying.
    */
   flush(): void {
     const queue = this.#queue
@@ -237,7 +243,8 @@ export class TcpConnection {
   }
 
   /**
-   * Writes payloads from `start` up to and including the first large one, or until the buffer is full.
+   * Writes a run of queued payloads, beginning at index `start`. The run ends when the buffer for small
+   * payloads is full, or after the first payload that is too large to be copied into it.
    * @returns the index of the first payload that was not written.
    */
   #writeRun(queue: readonly Uint8Array[], start: number): number {
@@ -375,7 +382,10 @@ export class TcpConnection {
     this.part(reason)
   }
 
-  /** Closes like `refuse`, for a protocol error that the caller has already reported. */
+  /**
+   * Closes the connection after the frames that were already written have been sent. Unlike `refuse`, it
+   * reports no protocol error, because the caller has already done that.
+   */
   part(reason: string): void {
     if (this.#over) return
     void this.close(REFUSE_GRACE_MS)

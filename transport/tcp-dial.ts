@@ -1,4 +1,7 @@
-/** The dialling side of tcp: one link for each peer whose address is known. tcp.ts adds the listener. */
+/**
+ * The outgoing side of the tcp transport: it opens one connection to each peer whose address is known. tcp.ts
+ * adds incoming connections.
+ */
 
 import { ANYBODY, MEMBER } from '../protocol/access.ts'
 import { addressText } from '../protocol/address.ts'
@@ -20,7 +23,7 @@ export interface TcpOptions {
   readonly self: string
   readonly cluster: string
   readonly events: TransportEvents
-  /** Default: `TRANSPORT_LIMITS`. */
+  /** Size limits of frames and send queues. Default: `TRANSPORT_LIMITS`. */
   readonly limits?: Partial<TransportLimits>
   /** Time to connect and get the first answer. Default: 2000. */
   readonly connectTimeoutMs?: number
@@ -33,18 +36,18 @@ export interface TcpOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
   readonly unref?: boolean
-  /** Default: `VERSIONS`. */
+  /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
   readonly versions?: Versions
 }
 
 /** The options and helpers that all links of one node share. */
 interface Dialler extends TcpOptions {
-  /** Whether this node can be dialled, too. */
+  /** Whether this node also accepts incoming connections, as a server does. */
   readonly listens: boolean
   readonly limits: TransportLimits
   readonly versions: Versions
   readonly flusher: IterationFlusher
-  /** Null if this node does not authenticate. */
+  /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
   readonly prover: Prover | null
 }
 
@@ -152,7 +155,10 @@ export function openTcpDial(options: TcpOptions): Transport {
   return new TcpDialTransport({ ...options, listens: false })
 }
 
-/** Whether this name is an alias for any node that listens at the peer's address. */
+/**
+ * Whether this peer name, such as `@host:7001`, stands for whichever node listens at the address. A client
+ * uses such names before it knows the servers' ids.
+ */
 const isAlias = (peer: string) => peer.startsWith('@')
 
 /**
@@ -293,8 +299,8 @@ class TcpLink {
   }
 
   #accept(connection: TcpConnection): void {
-    // Only members of the cluster can verify a user's proof. So a peer that has completed authentication is a
-    // member.
+    // The login is mutual, and only the cluster's own servers have the password records that are needed to
+    // complete it. So after a login, the peer is known to be one of them (`MEMBER`).
     connection.accept(this.#peer, this.#dialler.prover === null ? ANYBODY : MEMBER)
     this.#proof = null
     this.#up = true
@@ -309,7 +315,8 @@ class TcpLink {
   #fail(reason: string): void {
     const stable = this.#up && performance.now() - this.#upSinceMs >= STABLE_MS
     this.#failures = stable ? 0 : this.#failures + 1
-    // Dial at once after a break, because the break itself is no failure to connect.
+    // If the connection was up, its end does not count as a failed attempt to connect. So the backoff uses
+    // one failure less, and the first reconnection is immediate.
     this.#dialNotBeforeMs =
       performance.now() + backoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
     this.#reset()

@@ -19,13 +19,13 @@ export interface TcpListenOptions extends TcpOptions {
   readonly host: string
   /** Port 0 selects a free port. The transport's `address` reports it. */
   readonly port: number
-  /** A peer must send its hello within this time. Default: 5000. */
+  /** A peer must send its first frame (the hello) within this time. Default: 5000. */
   readonly helloTimeoutMs?: number
   /** A frame must be complete this long after its first byte. Default: 60,000. */
   readonly frameTimeoutMs?: number
   /**
-   * Most incoming connections. If authentication is required, members of the cluster are not counted, and a
-   * user may have half of the connections that other users leave free. Default: 10,000.
+   * Most incoming connections. If authentication is required, the cluster's own processes are not counted.
+   * One user may then have at most half of the connections that the other users leave free. Default: 10,000.
    */
   readonly connectionsMax?: number
   /** Most connections from one address. Default: half of `connectionsMax`. */
@@ -45,13 +45,13 @@ export interface TcpListenOptions extends TcpOptions {
   /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
   readonly secure?: ListenerTls | null
   /**
-   * Authenticates clients by their certificates if there is no `gate`. Default: null, every client is
-   * accepted.
+   * Authenticates clients by their TLS certificates, if password authentication (`gate`) is off. Default:
+   * null, every client is accepted.
    */
   readonly certificates?: Certificates | null
 }
 
-/** A transport that can be dialled. */
+/** A transport that also accepts incoming connections, as a server's does. */
 export interface ListeningTransport extends Transport {
   /** Where this node listens. */
   readonly address: Address
@@ -64,9 +64,9 @@ const HELD_BYTES_MAX = 256 * 1024 * 1024
 const TOO_MANY = 'its address has too many connections'
 
 /**
- * Each node sends on the connection that it dialled. So two servers have two connections, one for each
- * direction, and TCP's own order is enough for FIFO. A node that cannot be dialled, as its hello says, is
- * answered over its own connection.
+ * The tcp transport of a server. A server sends to another server only on the connection that it opened
+ * itself. So two servers have two connections, one for each direction, and TCP keeps the messages of each
+ * direction in order. A client accepts no connections, so it is answered over the connection that it opened.
  */
 class TcpTransport extends TcpDialTransport implements ListeningTransport {
   readonly #options: TcpListenOptions
@@ -89,9 +89,9 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     this.#asks = gate !== undefined || (certificates ?? null) !== null
     this.#server = createSocketServer({
       tls: secure,
-      // If authentication is required, unauthenticated connections have their own limit, and users are
-      // counted after they have authenticated. So neither can use up the connections that the cluster's
-      // servers need.
+      // If authentication is required, admit every connection here. Connections that have not logged in yet
+      // have their own limit, and users are counted after their login. So neither can use up the connections
+      // that the cluster's servers need.
       admits: (socket) => this.#asks || this.#admits(socket),
       onSocket: (socket) => this.#onConnection(socket),
     })
@@ -122,8 +122,8 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     if (this.links.has(to)) return super.send(to, payload)
     if (payload.length > this.dialler.limits.frameBytesMax) return false
     const inbound = this.#inbound.get(to)
-    // Send to a listening peer only on the connection that we dial. Payloads on two connections could be
-    // reordered.
+    // Reply over the peer's own connection only if the peer is a client. To a server we always send on the
+    // connection that we open, because payloads on two connections could be reordered.
     return inbound !== undefined && !inbound.listens && inbound.connection.send(payload)
   }
 
@@ -194,8 +194,8 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
   }
 
   /**
-   * Refuses a user who takes the name of a server or of another user's client, or who has too many
-   * connections.
+   * Returns why an authenticated user's connection must be refused, or null to accept it. It is refused if it
+   * announces the name of a server or of another user's client, or if the user has too many connections.
    */
   #refusalOfPrincipal({ peer, listens, principal, socket }: Inbound): string | null {
     if (principal.member) return null

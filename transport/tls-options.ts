@@ -31,6 +31,6 @@ export interface ListenerTls {
   serverOptions(): TlsServerOptions
   /** Keeps the certificates of a TLS server up to date, and logs its failed handshakes. */
   tend(server: TlsServer): void
-  /** Undoes `tend` for a server that no longer listens. */
+  /** Stops updating the certificates of a server that was passed to `tend`, once it no longer listens. */
   leave(server: TlsServer): void
 }

@@ -15,8 +15,8 @@ export class UserShares {
   }
 
   /**
-   * Counts `amount` for this owner (see `ownerOf`) until `leave`. @returns false, and counts nothing, if that
-   * exceeds its share.
+   * Reserves `amount` of the resource for this user (`owner`, see `ownerOf`) until `leave` is called.
+   * @returns false, and reserves nothing, if that exceeds the user's share.
    */
   take(owner: string, amount = 1): boolean {
     const own = this.#taken.get(owner) ?? 0
