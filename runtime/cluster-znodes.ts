@@ -80,7 +80,10 @@ export function ordersFromData(znodes: ReadonlyMap<string, string>): Orders {
 /** Whether a znode belongs to the cluster, and not to an application that uses the same coordinators. */
 export const isInTree = (path: string): boolean => path === TREE || path.startsWith(`${TREE}/`)
 
-/** A reason is cut to this many characters, because it is written to the log. */
+/**
+ * The manager's explanation of a configuration change is cut to this many characters, because it appears in
+ * log lines.
+ */
 const REASON_SHOWN = 500
 
 /** Schemas for ids that are only compared with other ids, so that any string is acceptable. */
@@ -112,8 +115,8 @@ export const reasonFromJson = (json: string): string | null =>
 
 const openPort = v.pipe(port, v.minValue(1))
 /**
- * The chains that a server has on disk. An incomplete entry is dropped, because the manager uses these
- * entries to decide which server may restore a chain.
+ * Validates a server's list of the chains that it has on disk. An incomplete entry is dropped instead of
+ * guessed, because the manager uses these entries to decide which server may restore a chain.
  */
 const holdsSchema = validByName(
   v.object({ epoch, last: count, commit: count, unreadable: v.exactOptional(v.fallback(count, 0)) }),
@@ -165,7 +168,10 @@ export const reportFromJson = (json: string): ReplicaReport | null => parseJson(
 const FORCE = 'force'
 export const drainToData = (order: DrainOrder): string | null => (order === 'at-once' ? FORCE : null)
 
-/** Parses `/catenary/drain/<server>`. Any content orders a drain; only `force` makes it immediate. */
+/**
+ * Parses `/catenary/drain/<server>`, an operator's order that a server leave all its chains. With the content
+ * `force` it leaves at once. With any other content it waits for replacements.
+ */
 export const drainFromData = (data: string): DrainOrder => (data === FORCE ? 'at-once' : 'once-replaced')
 
 const resetSchema = v.object({ server: anyServer, incarnation: v.fallback(v.nullable(incarnation), null) })
@@ -173,7 +179,10 @@ const resetSchema = v.object({ server: anyServer, incarnation: v.fallback(v.null
 /** Parses `/catenary/chains/<id>/reset`. Returns null if it is not a valid order. */
 export const resetFromJson = (json: string): ResetOrder | null => parseJson(resetSchema, json)
 
-/** Encodes a znode below `/catenary/slots`. These znodes are sequential, so their names give their order. */
+/**
+ * Encodes an order to move hash slots, for a znode below `/catenary/slots`. These znodes have sequence
+ * numbers in their names, which show which order is older.
+ */
 export const slotOrderToJson = ({ to, slots }: Omit<SlotOrder, 'name'>): string =>
   JSON.stringify({ to, slots })
 
@@ -185,7 +194,10 @@ export function slotOrderFromJson(name: string, json: string): SlotOrder | null 
   return order === null ? null : { name, to: order.to, slots: joinRanges(order.slots) }
 }
 
-/** Maximum number of notes, because they must all fit into one znode. */
+/**
+ * Maximum number of the manager's notes about waiting chains, because they must all fit into the znode
+ * `/catenary/notes`.
+ */
 const NOTES_MAX = 1000
 
 export const notesToJson = (notes: readonly ChainNote[]): string =>

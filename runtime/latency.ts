@@ -1,6 +1,9 @@
 import { LATENCY_BOUNDS_MS, type Latencies } from '../protocol/status.ts'
 
-/** Each power of two is divided into 2^SUB_BITS buckets, so a percentile is accurate to one sixteenth. */
+/**
+ * The histogram divides the range between two powers of two into 2^SUB_BITS = 16 buckets. So a percentile is
+ * off by at most one sixteenth of its value.
+ */
 const SUB_BITS = 4
 const BUCKETS = 32 << SUB_BITS
 
@@ -77,7 +80,7 @@ export class LatencyHistogram extends Latency {
     return counts
   }
 
-  /** The histogram as a status and the metrics show it. */
+  /** A summary of the histogram, in the form that `/status` and `/metrics` use. */
   get summary(): Latencies {
     return { count: this.count, sumMs: this.sumMs, atMost: this.countsAtMost(LATENCY_BOUNDS_MS) }
   }

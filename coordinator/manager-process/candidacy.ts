@@ -1,4 +1,7 @@
-/** One manager's part in the leader election. It lasts for one session. */
+/**
+ * Several chain managers may run, and they elect one leader. This is one manager's part in that election. It
+ * lasts as long as the manager's session with the coordinators.
+ */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { becomeLeader } from '../../client/recipes/election.ts'
@@ -41,8 +44,8 @@ export class Candidacy {
     }
     if (state?.signal.aborted === false) return true
     this.#state = 'waiting'
-    // After losing the leadership, delete our old znode first. It may still exist, and would block every
-    // later candidate.
+    // After losing the leadership, first delete our old election znode. It may still exist, and then every
+    // later candidate would wait behind it.
     const next = state === null ? this.#stand() : state.release().then(() => null)
     const onEnd = (outcome: HeldZnode | CoordinatorError | null) => {
       this.#state = outcome
@@ -53,8 +56,9 @@ export class Candidacy {
   }
 
   /**
-   * Becomes a candidate. The manager stays leader while it is disconnected. That is safe, because it acts
-   * only through writes of this session.
+   * Becomes a candidate, and resolves when this manager is elected. The manager stays leader while it is
+   * disconnected. That is safe, because it acts only by writing znodes, and those writes fail once its
+   * session has expired.
    */
   async #stand(): Promise<HeldZnode> {
     const { client, name, onChange } = this.#options
@@ -66,8 +70,8 @@ export class Candidacy {
 }
 
 /**
- * Deletes this session's leftover election znodes. The recipe could not delete them if an ACL denied it at
- * that time.
+ * Deletes election znodes that this session left behind. A failed `becomeLeader` leaves its znode behind if
+ * an ACL denies the deletion.
  */
 async function leaveLine(client: CoordinatorClient): Promise<void> {
   if ((await client.exists(PATHS.manager)) === null) return

@@ -17,8 +17,8 @@ export const slotOrderStep = (order: Omit<SlotOrder, 'name'>): MultiStep => ({
 })
 
 /**
- * Orders the cluster to have `count` chains with equal numbers of slots. The order is one transaction, so the
- * caller may crash at any time.
+ * Orders the cluster to have `count` chains, each with the same number of hash slots. The order is written in
+ * one transaction, so a crash of the caller cannot leave half of it.
  *
  * @returns the chains that the cluster is to have.
  */
@@ -31,7 +31,8 @@ export async function orderChains(client: CoordinatorClient, count: number): Pro
     chosen = chooseChains(options, znodes, count)
     for (const chain of chosen) {
       const version = znodes.get(chain)?.dataVersion
-      // Check the chain's version: the manager may be about to remove this chain, which is now wanted again.
+      // This chain was marked for removal, and is now wanted again. The manager may be removing it right now,
+      // so let the transaction fail if the chain's znode has changed.
       if (version !== undefined && !isWanted(options, chain))
         steps.push({ type: 'check', path: chainPath(chain), version })
     }

@@ -1,4 +1,7 @@
-/** Restricts the ACLs of a tree that everybody could write before the cluster had a secret. */
+/**
+ * Restricts the ACLs (access control lists) of the cluster's znodes. This is needed when a running cluster
+ * gets a secret, because until then every client could write them.
+ */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'

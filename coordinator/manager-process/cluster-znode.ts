@@ -6,7 +6,10 @@ import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
 
 export interface FoundCluster {
   readonly options: ClusterOptions
-  /** Version of the znode. Each write of the manager checks it. */
+  /**
+   * Version of the znode `/catenary/cluster`. The manager writes a chain's configuration only if that znode
+   * still has this version.
+   */
   readonly version: number
 }
 

@@ -41,7 +41,7 @@ import type { ManagerStatus } from './status.ts'
 import { ownPart, TreeMirror } from './tree-mirror.ts'
 
 export interface ManagerOptions {
-  /** Addresses of the ensemble's members. */
+  /** Addresses of the coordinators. */
   readonly coordinator: string | readonly string[]
   /** Name of this manager, for logs and for its election znode. */
   readonly name: string
@@ -50,8 +50,8 @@ export interface ManagerOptions {
   /** Overrides of the default limits, for tests. */
   readonly limits?: Partial<PlannerLimits>
   /**
-   * The manager plans after every change of the tree. While a timer is running, such as a suspicion, a
-   * backoff or a grace period, it also plans at this interval. Default: 250.
+   * The manager plans after every change of the cluster's znodes. While it waits for a timeout, such as a
+   * server's backoff, it also plans at this interval. Default: 250.
    */
   readonly roundEveryMs?: number
 }
@@ -71,21 +71,24 @@ export interface Manager {
 
 const ROUND_EVERY_MS = 250
 /**
- * While no timer is running, the planning interval is this many times longer. Watches still report every
- * change.
+ * While the manager waits for no timeout, it plans this many times less often. A change of a znode still
+ * wakes it at once, through a watch.
  */
 const REST_ROUNDS = 20
 
 /** Pause before opening a new session, after the last one reached the coordinators of another cluster. */
 const OTHER_CLUSTER_MS = 1000
 
-/** Number of refused znodes that a log line names. */
+/** Maximum number of paths in the log line that lists the znodes whose ACL we could not change. */
 const REFUSED_SHOWN = 10
 
-/** What the manager waits for before its next round. */
+/** What the manager waits for before it plans again. */
 type Until = 'time passes' | 'something changes'
 
-/** State that belongs to one session, and ends with it. */
+/**
+ * The manager's state that belongs to one session with the coordinators. It is discarded when the session
+ * ends.
+ */
 interface Term {
   readonly candidacy: Candidacy
   readonly mirror: TreeMirror
@@ -96,7 +99,7 @@ interface Term {
   isTreeClosed: boolean
   /** The last known content of `/catenary/notes`, or null if it is unknown. */
   notes: string | null
-  /** Set while this manager leads. */
+  /** The time of the election and the planner's state, or null while this manager is not the leader. */
   office: { readonly electedAtMs: number; readonly state: PlannerState } | null
 }
 
@@ -112,7 +115,9 @@ export class ManagerLoop implements Manager {
   /** The id of the first cluster that this manager saw. It never manages or creates another cluster. */
   #clusterId: string | null = null
   readonly #pace: Pace
-  /** True if the copy of the tree may have missed changes, because the session is new or was disconnected. */
+  /**
+   * True if our copy of the znodes may have missed changes, because the session is new or was disconnected.
+   */
   #isBehind = true
   #waiting: readonly ChainNote[] = []
   #misplaced: readonly ChainNote[] = []
@@ -126,7 +131,8 @@ export class ManagerLoop implements Manager {
     this.#logger = ports.logger
     this.#pace = new Pace(ports.timers)
     this.#client = this.#openSession()
-    // A coordinator error only ends a round. Any other error is a bug, such as a violated invariant.
+    // An error from the coordinators only ends one pass of the loop. Any other error is a bug, such as a
+    // violated invariant.
     this.#done = this.#run().catch(ports.onBug)
   }
 
@@ -195,8 +201,8 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Handles a quota that blocks our writes. This can happen even before the election, because a candidate
-   * creates a znode.
+   * Handles a ZooKeeper quota (a size limit on a subtree) that blocks our writes. This can happen even before
+   * we are elected, because a candidate must create a znode.
    */
   async #onQuotaExceeded({ message }: CoordinatorError): Promise<void> {
     const { treeAcl } = this.#ports
@@ -284,8 +290,8 @@ export class ManagerLoop implements Manager {
 
   /**
    * Reads the cluster's options, or creates them if they do not exist. A manager that has already seen a
-   * cluster never creates another one. Otherwise, if its coordinators came back empty, new empty servers
-   * could get the chains before the servers with the data have reconnected.
+   * cluster never creates another one. The reason: coordinators may come back without their data. A new
+   * cluster could then place its chains on empty servers, before the servers with the data have reconnected.
    */
   async #findCluster(term: Term): Promise<FoundCluster | null> {
     let hasChanged = false // the watch may fire while this method is still running
@@ -307,8 +313,9 @@ export class ManagerLoop implements Manager {
     if (found.options === null)
       this.#complain(`${PATHS.cluster} holds no cluster options; correct or delete it`)
     if (options === undefined) return null
-    // Within a session, another cluster id means that an operator has rewritten the tree. In a new session,
-    // it may mean that we reached the coordinators of another cluster.
+    // The cluster id may differ from the one that we know. If it changed during a session, an operator has
+    // rewritten the znodes. If it differs at the start of a session, we may have reached the coordinators of
+    // another cluster.
     const isAnother = known !== null && known !== options.clusterId && known !== options.replaced
     if (isAnother && term.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
     await ensureFolders(this.#client)
@@ -368,10 +375,10 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Syncs with the coordinators after an outage. A reconnected session receives its missed watch events only
-   * after a while. Until then the copy of the tree looks current, however old it is. Compare-and-set does not
-   * protect every write: a new chain could be created with members that died long ago. The missed events
-   * arrive before the reply to a `sync`, which also brings our coordinator up to date.
+   * Brings our copy of the znodes up to date after an outage. A reconnected session receives its missed watch
+   * events only after a while. Until then the copy looks current, however old it is. That is dangerous even
+   * with compare-and-set: a new chain could be created on servers that died long ago. So we send a `sync`. It
+   * brings our coordinator up to date, and the missed events arrive before its reply.
    */
   async #catchUp(): Promise<void> {
     while (this.#isBehind) {
@@ -405,8 +412,8 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Publishes why chains are waiting. Operators and their tools read this, because they do not know which
-   * manager leads and cannot see its log.
+   * Writes to `/catenary/notes` why chains are waiting, for example for a spare server. Operators and their
+   * tools read that znode, because they do not know which manager leads and cannot see its log.
    */
   async #writeNotes(term: Term, notes: readonly ChainNote[]): Promise<void> {
     const json = notesToJson(notes)
@@ -449,13 +456,16 @@ export class ManagerLoop implements Manager {
     }
   }
 
-  /** Logs a problem once, not in every round. */
+  /** Logs a problem, unless it is the same as the last one that was logged. */
   #complain(problem: string): void {
     if (problem !== this.#problem) this.#logger.error(problem)
     this.#problem = problem
   }
 
-  /** Logs each new reason once, not in every round. */
+  /**
+   * Logs why chains are waiting or are badly placed. A reason that the previous plan already had is not
+   * logged again.
+   */
   #tell({ waiting, misplaced }: Pick<Plan, 'waiting' | 'misplaced'>): void {
     const told = new Set([...this.#waiting, ...this.#misplaced].map(({ reason }) => reason))
     for (const { chain, reason } of [...waiting, ...misplaced])

@@ -1,13 +1,16 @@
 import type { Timers } from '../../protocol/timers.ts'
 
-/** Changes that arrive within this time are handled in one round. */
+/**
+ * After a znode changes, the manager waits this long before it plans, so that it handles a burst of changes
+ * together.
+ */
 const GATHER_MS = 10
 
-/** Decides when the manager begins its next round: soon after a change, or when some time has passed. */
+/** Decides when the manager plans again: soon after a znode has changed, or when some time has passed. */
 export class Pace {
   /**
-   * Whether clients are waiting for the next decision. Then the next round starts without the `GATHER_MS`
-   * delay.
+   * Whether clients are waiting for the manager's next decision, as they do during a move of hash slots. The
+   * manager then plans without the `GATHER_MS` delay.
    */
   isUrgent = false
   readonly #timers: Timers
@@ -23,7 +26,10 @@ export class Pace {
     return this.#isStopped
   }
 
-  /** Notes a change. It may come at any time, also during a round. */
+  /**
+   * Records a change, so that the manager plans again soon. It may be called at any time, even while the
+   * manager is planning.
+   */
   readonly wakeUp = (): void => {
     this.#isWoken = true
     this.#wake()

@@ -4,7 +4,10 @@ import { chainPath, PATHS, resetPath, syncedPath } from '../../runtime/cluster-z
 import type { Proposal } from '../manager/view.ts'
 import type { FoundCluster } from './cluster-znode.ts'
 
-/** Returns the transaction that writes a proposal. It fails if a configuration has changed meanwhile. */
+/**
+ * Returns the transaction that writes a proposed chain configuration to its znode. The transaction fails if
+ * the configuration has changed since the manager read it.
+ */
 export function stepsOf(proposal: Proposal, { options, version }: FoundCluster): MultiStep[] {
   const { chain, config, expectedVersion, pair, step, reason } = proposal
   const path = chainPath(chain)
@@ -12,8 +15,8 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
   // part of the configuration.
   const textOf = (one: ChainConfig) => JSON.stringify({ ...one, clusterId: options.clusterId, reason })
   const json = textOf(config)
-  // Also check the cluster's znode. The chain's version alone is not enough: in a recreated tree, the chain's
-  // znode may have reached the same version.
+  // Also check the version of the cluster's znode. Checking only the chain's znode is not enough: if all
+  // znodes were lost and created again, it may have reached the same version by chance.
   const steps: MultiStep[] = [{ type: 'check', path: PATHS.cluster, version }]
   if (expectedVersion === -1)
     steps.push({ type: 'create', path, data: json }, { type: 'create', path: syncedPath(chain), data: null })
@@ -22,7 +25,7 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
     const { chain: other, expectedVersion: known } = pair
     steps.push({ type: 'setData', path: chainPath(other), data: textOf(pair.config), version: known })
   }
-  // The order is deleted in the same transaction: it must not be obeyed twice.
+  // Delete the operator's reset order in the same transaction, so that the chain cannot be reset twice.
   if (step === 'reset') steps.push({ type: 'delete', path: resetPath(chain) })
   return steps
 }

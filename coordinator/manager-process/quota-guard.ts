@@ -28,7 +28,7 @@ interface GuardedQuota {
 
 /** @throws {CoordinatorError} the connection broke. */
 export async function guardQuota(client: CoordinatorClient, acl: readonly Acl[]): Promise<GuardedQuota> {
-  // Below a chroot there are no quotas.
+  // A client with a chroot (a path prefix) cannot see `/zookeeper/quota`, so it has nothing to guard.
   if ((await client.exists(QUOTAS)) === null) return { isGuarded: true, deleted: [] }
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     try {

@@ -10,9 +10,9 @@ export const managerStatusSchema = v.object({
   session: v.picklist(['connecting', 'connected', 'disconnected', 'expired', 'closed']),
   leads: v.boolean(),
   cluster: v.nullable(clusterOptionsSchema),
-  /** The reasons why chains waited in the last round. */
+  /** The chains that were waiting for something in the manager's last plan, each with the reason. */
   waiting: v.array(chainNoteSchema),
-  /** Chains whose members share a zone although other zones are available. */
+  /** Chains that have several members in one failure zone, although other zones are available. */
   misplaced: v.array(chainNoteSchema),
   /** The reason for the last configuration that this manager wrote. */
   lastChange: v.nullable(v.string()),

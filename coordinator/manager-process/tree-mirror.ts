@@ -44,15 +44,24 @@ interface Cell<Value> {
 
 const decoder = new TextDecoder()
 
-/** A mirror belongs to one session, because its watches do. */
+/**
+ * The manager's cached copy of the cluster's znodes. It is valid for one session only, because the watches
+ * that keep it up to date end with the session.
+ */
 export class TreeMirror {
   readonly #client: CoordinatorClient
   readonly #onChange: () => void
   readonly #data = new Map<string, Cell<Znode>>()
   readonly #children = new Map<string, Cell<readonly string[]>>()
-  /** Cache of each znode's parsed content. Usually only one znode has changed between two rounds. */
+  /**
+   * Cache of each znode's parsed content. It saves much work, because usually only one znode changes between
+   * two refreshes.
+   */
   readonly #said = new WeakMap<Znode, unknown>()
-  /** zxid at which a server last registered or unregistered, or null if it must be read again. */
+  /**
+   * The zxid (ZooKeeper's transaction number) at which a server last registered or unregistered, or null if
+   * it must be read again.
+   */
   #lastMoveZxid: number | null = null
   /** The result of the last refresh. */
   #view: TreeView | null = null
@@ -69,8 +78,8 @@ export class TreeMirror {
    */
   async refresh(): Promise<TreeView> {
     if (this.#view === null || this.isStale) {
-      // Drop the old view first. If the read fails halfway, some cells are clean although the old view lacks
-      // their changes.
+      // Drop the old view first. If the read fails halfway, some znodes are already marked as up to date, and
+      // the old view would lack their changes.
       this.#view = null
       this.#view = await this.#readTree()
     }
@@ -78,8 +87,8 @@ export class TreeMirror {
   }
 
   /**
-   * Whether any znode has changed since it was read. A missing znode also counts, because no watch reports
-   * its creation.
+   * Whether any znode has changed since it was read. A znode that was missing also counts as changed, because
+   * no watch would report its creation.
    */
   get isStale(): boolean {
     for (const { dirty } of this.#data.values()) if (dirty) return true
@@ -129,7 +138,8 @@ export class TreeMirror {
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
       const registration = znode ? this.#saidBy(znode, registrationFromJson) : null
-      // A registration under another server's name does not count: that server would be counted twice.
+      // Ignore a registration that names another server than its znode does. Otherwise that other server
+      // would be counted twice.
       if (registration?.server !== id) continue
       servers.set(registration.server, registration)
       if (znode && znode.stat.mzxid < (this.#lastMoveZxid ?? 0)) silent.add(registration.server)
@@ -184,8 +194,8 @@ export class TreeMirror {
   }
 
   /**
-   * Returns the names of a znode's children, in byte order. A missing znode is created, unless its parent is
-   * missing too, which means that the parent was deleted.
+   * Returns the names of a znode's children, in byte order. If the znode is missing, it is created. If its
+   * parent is missing too, the parent was deleted, and the result is empty.
    */
   async #list(path: string): Promise<readonly string[]> {
     const cell = cellOf(this.#children, path)
@@ -246,8 +256,8 @@ export class TreeMirror {
     cell: Cell<Value>,
     read: (watch: () => void) => Promise<Value | null>,
   ): Promise<Value | null> {
-    // Mark the cell as clean before the request. A watch event may arrive together with the reply, and
-    // clearing the flag afterwards would lose it.
+    // Clear `dirty` before the request, not after it. A watch event may arrive together with the reply and
+    // set the flag again. Clearing it afterwards would lose that event.
     cell.dirty = false
     try {
       cell.value = await read(() => {

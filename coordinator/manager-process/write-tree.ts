@@ -1,4 +1,4 @@
-/** Restores the cluster's tree in coordinators that have lost it, wholly or in part. */
+/** Writes the cluster's znodes back to coordinators that have lost all or some of them. */
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -7,10 +7,16 @@ import { chainPath, PATHS, syncedPath } from '../../runtime/cluster-znodes.ts'
 import { type ChainZnode, readChain } from './chain-znode.ts'
 import { ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
 
-/** Number of chains in one transaction, which has to fit into a packet. */
+/**
+ * Maximum number of chains that are written in one transaction, because a transaction must fit into one
+ * ZooKeeper packet.
+ */
 const CHAINS_AT_ONCE = 100
 
-/** What is known of the lost tree. It may be outdated. */
+/**
+ * The cluster's options and chain configurations, as far as they could be recovered after the coordinators
+ * lost them. They may be outdated.
+ */
 export interface Kept {
   readonly options: ClusterOptions
   readonly configurations: readonly ChainConfig[]
@@ -37,9 +43,9 @@ export async function readOldTree(client: CoordinatorClient): Promise<OldTree> {
 }
 
 /**
- * Writes the chains first and the cluster's options last. A server registers only when the options name its
- * cluster, so no manager acts on a half-written tree. An interrupted run can be repeated. A configuration is
- * not overwritten by an older one.
+ * Writes the recovered chain configurations first, and the cluster's options last. A server registers only
+ * when the options name its cluster. So until everything is written, a manager sees no servers and changes
+ * nothing. An interrupted run can be repeated. A configuration is not overwritten by an older one.
  *
  * @returns the chains that were written.
  */
@@ -67,8 +73,8 @@ export async function writeTree(
   for (let i = 0; i < written.length; i += CHAINS_AT_ONCE)
     await client.multi(written.slice(i, i + CHAINS_AT_ONCE).flatMap(steps))
   const present = old.cluster?.options
-  // Keep the tree's options only if they are the newest. The coordinators may have lost an operator's last
-  // change.
+  // Keep the options that the coordinators have, unless the recovered options are newer. That happens if the
+  // coordinators have lost an operator's last change.
   if (isOurs && newestOptions([present ?? options, options]) === present) return written
   const identity = isOurs ? { generation: present?.generation, replaced: present?.replaced } : {}
   const replaced = isOurs ? undefined : present?.clusterId

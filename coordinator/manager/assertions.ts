@@ -10,8 +10,9 @@ import { joinRanges, slotsIn } from '../../protocol/slots.ts'
 import { isLive, isOfOtherCluster, type ManagerView, type Proposal, validReport } from './view.ts'
 
 /**
- * Checks a proposal against the safety rules, independently of the planner. It looks only at the old and new
- * configuration and at the view. A proposal that fails is a bug, and must never be written.
+ * Checks a proposed chain configuration against the safety rules. The check shares no state with the planner:
+ * it uses only the old configuration, the new one, and the manager's view of the cluster. A proposal that
+ * fails is a bug, and must never be written.
  */
 export function checkProposal(view: ManagerView, proposal: Proposal): void {
   const chain = view.chains.get(proposal.chain)
@@ -48,14 +49,16 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
 }
 
 /**
- * Checks that slots change only in two chains at once, that the two together keep the same slots, and that
- * such a change keeps their members.
+ * Checks the rules for moving hash slots:
+ * - Slots change only in a proposal that writes two chains at once.
+ * - The two chains together own the same slots as before.
+ * - The members of both chains stay the same.
  */
 function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const { config, pair } = proposal
   const partner = pair === undefined ? null : (view.chains.get(pair.chain)?.config ?? null)
-  // After a recovery, one of the two configurations may be from before the end of the move, and the other
-  // one from after it.
+  // Count the moving slots as owned by the pair. After a recovery, one configuration may be from before the
+  // end of the move and the other from after it, so neither may list these slots.
   const moving = pair === undefined ? [] : (before.moving?.slots ?? partner?.moving?.slots ?? [])
   const had = joinRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
   const has = joinRanges([...config.slots, ...(pair?.config.slots ?? [])])
@@ -74,8 +77,8 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
 }
 
 /**
- * Checks that the order of members changes only by a rotation, and that each dropped member is dead or has
- * stopped answering.
+ * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
+ * each dropped member is dead, or has reported that it no longer answers requests.
  */
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const after = proposal.config
@@ -104,8 +107,8 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
 }
 
 /**
- * Whether a serving member returns in a new incarnation while no serving member is alive. Only in this case
- * may a member serve without a handoff.
+ * Whether `member` is a former serving member that has come back, for example after a restart, while no
+ * serving member is alive. Only then may it serve without a handoff from a predecessor.
  */
 function isReturn(view: ManagerView, before: ChainConfig, member: Member): boolean {
   const served = servingMembers(before)

@@ -21,7 +21,10 @@ import {
   type PlannerState,
 } from './view.ts'
 
-/** A server joins a chain before another one leaves it, or a member becomes the head. */
+/**
+ * One balancing step for a chain: either a server joins and another one then leaves, or a member becomes the
+ * head.
+ */
 type Step = { readonly chain: ChainId } & (
   | { readonly joins: ServerId; readonly leaves: ServerId }
   | { readonly head: ServerId }
@@ -30,11 +33,15 @@ type Step = { readonly chain: ChainId } & (
 export type Move = Step & { readonly reason: string }
 
 /**
- * A possible move. `rank` lists the change of `strainOf`, and then the effort of the move. Lower is better.
+ * A possible balancing move. `rank` lists how the move changes each element of the chain's cost (`strainOf`),
+ * and then the effort of the move. Lower is better.
  */
 type Candidate = Step & { readonly rank: readonly number[] }
 
-/** Whether members are to be moved now. */
+/**
+ * Whether the manager should move chain members to balance the load: automatic balancing is on, or an
+ * operator has ordered it.
+ */
 export const isBalancing = ({ options, orders }: ManagerView): boolean =>
   options.autoBalance === true || orders.balance
 
@@ -62,9 +69,9 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
 type Better = (servers: readonly ServerId[]) => number[]
 
 /**
- * Lists the moves in which a spare server replaces a member. Such a move copies the chain's data, so it must
- * add a zone, or spread members or bytes more evenly. In each zone only the least loaded spare is considered,
- * because it is the best replacement for any member.
+ * Lists the moves in which a spare server (one outside the chain) replaces a member. Such a move copies the
+ * chain's data, so it is listed only if it adds a failure zone, or spreads members or bytes more evenly. In
+ * each zone only the least loaded spare is tried, because it is the best choice there.
  */
 function replacements(
   view: ManagerView,
@@ -89,7 +96,10 @@ function replacements(
   return candidates
 }
 
-/** Lists the moves that make another member the head, by one or more rotations of the chain. */
+/**
+ * Lists the moves that improve the balance by making another member the head. Such a move takes one or more
+ * rotations, in each of which the head becomes the tail.
+ */
 function rotations(config: ChainConfig, better: Better): Candidate[] {
   const servers = serversOf(config)
   return servers.flatMap((head, steps) => {
@@ -99,13 +109,13 @@ function rotations(config: ChainConfig, better: Better): Candidate[] {
   })
 }
 
-/** Explains why a chain waits before its next attempt to rotate. */
+/** Returns the message for operators that says why a chain waits before it tries again to change its head. */
 export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
   `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
 
 const serversOf = ({ members }: ChainConfig): ServerId[] => members.map(({ server }) => server)
 
-/** The improvements that a step can bring, in the order of `strainOf`. */
+/** For each element of a chain's cost (`strainOf`), the text that tells operators what a move improves. */
 const GAINS = [
   'then its members use more zones',
   'then members are spread more evenly over the servers',
@@ -123,7 +133,10 @@ function describeMove({ rank, ...move }: Candidate): Move {
   return { ...move, reason: `${what}: ${why}` }
 }
 
-/** Whether no change is in progress in a chain, not even a slot move, so that a member may be moved. */
+/**
+ * Whether a chain is healthy and no change is in progress in it, not even a move of hash slots. Only then may
+ * the load balancer move one of its members.
+ */
 export function isSteady(view: ManagerView, { config }: Pick<ChainView, 'config'>): boolean {
   if (config === null || config.joining !== null || config.moving || config.yielding) return false
   if (config.members.length > membersWanted(view.options, config.chain)) return false
@@ -132,7 +145,9 @@ export function isSteady(view: ManagerView, { config }: Pick<ChainView, 'config'
   )
 }
 
-/** Returns all moves that the manager would make from here, one after the other, if nothing else happened. */
+/**
+ * Predicts all balancing moves that the manager would make, in order, if nothing else changed in the cluster.
+ */
 export function allMoves(view: ManagerView): Move[] {
   const chains = new Map(view.chains)
   const moves: Move[] = []

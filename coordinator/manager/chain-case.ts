@@ -1,4 +1,4 @@
-/** The input of the rules for one chain, and the changes that those rules may propose. */
+/** The input and output types of the rules that decide a chain's next configuration (see chain-rules.ts). */
 import type { ChainConfig, Joiner, Member } from '../../protocol/chain-config.ts'
 import { membersWanted, type ReplicaReport } from '../../protocol/cluster.ts'
 import type { Load, SpareSearch } from './placement.ts'
@@ -11,7 +11,7 @@ import {
   validReport,
 } from './view.ts'
 
-/** Everything that the rules need to know about one chain. */
+/** Everything that the manager needs to know to decide the next configuration of one chain. */
 export interface ChainCase {
   readonly view: ManagerView
   readonly state: PlannerState
@@ -53,7 +53,10 @@ export const leave = ({ config }: ChainCase, member: Member, why: string): Chang
   members: withMember(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
-/** Asks a member to leave without a backoff, so that it may rejoin at once. */
+/**
+ * Asks a member to leave the chain, and records that it is not to blame. So it gets no backoff, and may
+ * rejoin at once.
+ */
 export function release(chain: ChainCase, member: Member, why: string): Change {
   chain.state.releases.set(chain.config.chain, member.server)
   return leave(chain, member, why)
@@ -70,7 +73,10 @@ export const searchOf = (chain: ChainCase): SpareSearch => ({
   staying: stayingMembers(chain),
 })
 
-/** Members that are to remain in the chain. */
+/**
+ * Returns the members that will remain in the chain: they are alive, are not leaving, and no operator is
+ * draining their server.
+ */
 export const stayingMembers = (chain: ChainCase): Member[] =>
   chain.config.members.filter((member) => isStaying(chain, member))
 

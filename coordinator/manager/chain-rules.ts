@@ -25,8 +25,9 @@ import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 type Rule = (chain: ChainCase) => Change | null
 
 /**
- * The rules in order of priority. First come rules that record what has happened (a handoff, a death, a
- * leave), then rules that continue a change in progress, then rules that start a new change.
+ * The rules that decide a chain's next configuration. The first rule that returns a change wins. First come
+ * rules that record what has already happened, such as a member's death. Then come rules that continue a
+ * change in progress, and last those that start a new change.
  */
 const RULES: readonly Rule[] = [
   markServing,
@@ -57,8 +58,9 @@ export function nextChange(chain: ChainCase): Change | null {
 }
 
 /**
- * Marks a member as serving. Its report must be for the current epoch, which shows that its predecessor has
- * handed off in this epoch (HandoffBeforeServing).
+ * Marks a new member as serving, once it reports that its predecessor has handed off to it. The report must
+ * be for the current epoch, because a handoff in an older epoch does not count (invariant
+ * HandoffBeforeServing).
  */
 function markServing(chain: ChainCase): Change | null {
   const { config, view } = chain
@@ -74,7 +76,10 @@ function markServing(chain: ChainCase): Change | null {
   }
 }
 
-/** Drops members whose sessions have expired. Their leases expired earlier (ARCHITECTURE §5). */
+/**
+ * Drops members whose sessions with the coordinators have expired. That is safe: a member answers reads only
+ * under a lease, which expires before its session does (ARCHITECTURE §5).
+ */
 function dropGone(chain: ChainCase): Change | null {
   const { config, view } = chain
   const gone = config.members.filter((member) => !isLive(view, member))
@@ -120,8 +125,8 @@ function silentMembers({ view, state, config, liveServing }: ChainCase): Member[
 }
 
 /**
- * Cancels the leave of the last serving members, even if an operator ordered it before the other members
- * died.
+ * If all live serving members have been asked to leave, cancels that, so that the chain keeps serving. This
+ * can happen when an operator drains one member and the others then die.
  */
 function keepOneStaying(chain: ChainCase): Change | null {
   const { config, liveServing } = chain
@@ -146,8 +151,8 @@ function dropFailedNewcomer(chain: ChainCase): Change | null {
 }
 
 /**
- * The second step of a leave: drops a leaving member that reports `left`. A report of `failed` in the same
- * epoch also counts, because a failed member answers no requests either.
+ * Drops a member that was asked to leave, once it reports `left` and so answers no more requests. A report of
+ * `failed` in the same epoch also counts, because a failed member answers no requests either.
  */
 function dropLeft(chain: ChainCase): Change | null {
   const { config } = chain
@@ -192,9 +197,9 @@ function tendJoiner(chain: ChainCase): Change | null {
 }
 
 /**
- * Demotes a member that reports its own failure. No suspicion is needed, but the last serving member is still
- * kept. The member may rejoin at once, because a head that was overtaken reports `failed` although it is
- * healthy.
+ * Asks a member to leave if it reports its own failure, unless it is the last serving member. It may rejoin
+ * at once, because it may be healthy. For example, a former head reports `failed` if it was moved to the tail
+ * while it still had uncommitted entries.
  */
 function demoteFailed(chain: ChainCase): Change | null {
   const failed = chain.liveServing.find((member) => !member.leaving && stateOf(chain, member) === 'failed')
@@ -208,8 +213,9 @@ function demoteFailed(chain: ChainCase): Change | null {
 }
 
 /**
- * Demotes a suspected member. This happens at most once per `demotionEveryMs`, and only if two members keep
- * serving. Otherwise suspicions alone could destroy a chain (trap 16).
+ * Asks a member to leave if another member suspects it of being slow or unreachable. This happens at most
+ * once per `demotionEveryMs`, and only if two members keep serving. Otherwise false suspicions could remove
+ * one healthy member after another.
  */
 function demoteSuspect(chain: ChainCase): Change | null {
   const { config, state, view } = chain
@@ -243,8 +249,8 @@ function demoteSuspect(chain: ChainCase): Change | null {
 function addJoiner(chain: ChainCase): Change | null {
   const { config, load, state, view } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
-  // Wait for a released member: it can rejoin in a moment, with its data. A spare would have to copy all
-  // data.
+  // If a member is leaving without a backoff (see `release`), wait for it. It can rejoin in a moment and
+  // still has its data, whereas another server would have to copy all data.
   const released = config.members.find(({ server }) => server === state.releases.get(config.chain))
   if (released?.leaving && isLive(view, released)) return null
   const search = searchOf(chain)
@@ -264,8 +270,9 @@ function addJoiner(chain: ChainCase): Change | null {
 }
 
 /**
- * The first step of a drain: asks the drained member to leave. By default this waits until a replacement is
- * serving, however long that takes, so that a drain never reduces the number of serving members.
+ * Asks a member to leave if its server is being drained (emptied of all its chains). By default this waits
+ * until a replacement is serving, however long that takes, so that a drain never reduces the number of
+ * serving members.
  */
 function drainMember(chain: ChainCase): Change | null {
   const { config, view } = chain

@@ -3,7 +3,7 @@ import { evenSlotRanges, joinRanges, rangesWithout, type SlotRange, slotsIn } fr
 import type { SlotOrder } from './view.ts'
 
 /**
- * Returns the orders after which all chains have equally many slots. As few slots move as possible.
+ * Returns the moves of hash slots after which all chains own equally many. As few slots move as possible.
  *
  * @param owned - the slots that each chain has now; a new chain has none. Slots that none of these chains has
  * are also distributed.

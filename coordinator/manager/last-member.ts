@@ -19,8 +19,8 @@ export function comeBack(chain: ChainCase): Change | null {
   const back = serving
     .map((member) => ({ member, registration: view.servers.get(member.server) }))
     .filter((one): one is Returned => one.registration !== undefined)
-  // The first members of a newly added chain died before they had stored it. The chain was never used, so it
-  // can start empty.
+  // A special case: the chain was just added, and its first members died before they had stored anything. The
+  // chain was never used, so it can start again without data.
   const beginsAnew =
     isUnused(config) &&
     back.length === serving.length &&
@@ -78,7 +78,10 @@ const whyNot = ({ config }: ChainCase, { holds }: ServerRegistration) => {
   return `its data has seen epoch ${held.epoch}, newer than the configuration (${config.epoch}): the coordinator has lost changes`
 }
 
-/** The sort key for returning members. The member with the newest data comes first. */
+/**
+ * Returns the sort key that decides which restarted member restores a chain that is down. The member with the
+ * newest data comes first.
+ */
 function rank({ config }: ChainCase, { registration }: Returned): (number | string)[] {
   const held = registration.holds[config.chain]
   return [

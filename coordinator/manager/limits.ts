@@ -2,44 +2,61 @@ import { VERSIONS } from '../../protocol/versions.ts'
 
 /** Timeouts and limits of the planner. All durations are in milliseconds. */
 export interface PlannerLimits {
-  /** A newly elected manager removes no member for this long (trap 17). Null means one session timeout. */
+  /**
+   * A newly elected manager removes no member for this long, so that live servers have time to renew their
+   * registrations. Null means one session timeout.
+   */
   readonly graceMs: number | null
   /**
-   * The longest wait for servers to register before chains are created, with fewer than `replicationFactor`
-   * members if necessary.
+   * The longest time that the manager waits for servers to register before it creates the chains. After that
+   * it creates them even with fewer than `replicationFactor` members.
    */
   readonly gatherMs: number
   /**
-   * If more servers could improve the placement, chains are created only after no new server has registered
-   * for this long.
+   * Before it creates the chains, the manager waits until no new server has registered for this long. It
+   * waits only if more servers could improve the placement.
    */
   readonly quietMs: number
-  /** A member is demoted only if it has been suspected for this long. */
+  /**
+   * A member is asked to leave its chain only after another member has suspected it of failure for this long.
+   */
   readonly suspicionMs: number
-  /** A chain has at most one demotion in this time (trap 16). */
+  /**
+   * Minimum time between two removals of suspected members from one chain. It keeps false suspicions from
+   * removing many members quickly.
+   */
   readonly demotionEveryMs: number
   /** A server that failed to join a chain is not tried again there before this has passed. */
   readonly rejoinBackoffMs: number
-  /** A server that was demoted from a chain does not rejoin it before this has passed. */
+  /**
+   * A server that was asked to leave a chain because it was suspected of failure may not rejoin it for this
+   * long.
+   */
   readonly demotedBackoffMs: number
-  /** If a chain has not rotated this long after its head was asked to yield, the rotation is aborted. */
+  /**
+   * Timeout for a rotation, in which the head stops accepting writes and then becomes the tail. If the
+   * rotation takes longer, it is aborted.
+   */
   readonly yieldMs: number
   /**
-   * After an aborted rotation the chain does not try again for this long, because each attempt pauses its
-   * writes.
+   * After an aborted rotation (a change of the head), the chain does not try again for this long, because
+   * each attempt pauses its writes.
    */
   readonly rotationBackoffMs: number
-  /** One server joins at most this many chains at a time, so that a restart does not cause a repair storm. */
+  /**
+   * One server joins at most this many chains at a time. Otherwise a restarted server would copy the data of
+   * all its chains at once.
+   */
   readonly joinsPerServerMax: number
   /**
-   * A chain without slots keeps serving for this long before it is removed. During that time clients can ask
-   * it for the outcome of their writes, and watches can read its last changes. The value is a client's
-   * default timeout.
+   * A chain that has given away all its hash slots keeps serving for this long before it is removed. During
+   * that time clients can ask it for the outcome of their writes, and watches can read its last changes. The
+   * value is a client's default timeout.
    */
   readonly lingerMs: number
   /**
-   * Pause between two slot moves. Without it, requests that waited for the first move would also have to wait
-   * for the new epochs of the second.
+   * Pause between two moves of hash slots. Without it, requests that waited for the first move would
+   * immediately have to wait again, for the configuration changes of the second.
    */
   readonly betweenMovesMs: number
   /** The newest protocol version that the manager knows. No chain gets a newer one. */

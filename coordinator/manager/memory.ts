@@ -11,8 +11,9 @@ import {
 } from './view.ts'
 
 /**
- * Updates the planner's state from the tree. It does not use the planner's own proposals: a proposal may fail
- * its compare-and-set, and a new manager must also see the effects of its predecessor's decisions.
+ * Updates the planner's timers (suspicions, backoffs) from what the znodes show. It does not use the
+ * planner's own proposals, for two reasons. A proposal may fail to be written. And a newly elected manager
+ * must also see the effects of the previous manager's decisions.
  */
 export function observe(view: ManagerView, state: PlannerState): void {
   const live = new Set<string>()
@@ -62,7 +63,8 @@ function observeFailures(
   for (const member of config.members) {
     const { server, leaving } = member
     if (!leaving || server === released || isDraining(view, server)) continue
-    // A member whose session has expired was dead, not slow. So it gets only the short backoff.
+    // A suspected member that is still alive was slow, and must wait long before it rejoins. If its session
+    // has expired, it was simply dead, and gets only the short backoff.
     const isSlow = isLive(view, member)
     state.backoffs.set(`${config.chain}/${server}`, {
       untilMs: isSlow ? asMillis(view.nowMs + demotedBackoffMs) : rejoinMs,
@@ -90,9 +92,10 @@ interface Suspicion {
 }
 
 /**
- * Returns the suspicions that have lasted long enough for a demotion, the most likely one first. If two
- * members suspect each other, the successor is chosen. The link between them has failed, so one must leave,
- * and removing a member nearer the tail costs less.
+ * A member may report that it suspects another one of failure. Returns the suspicions that have lasted long
+ * enough to remove the suspect, the oldest first. If two members suspect each other, the link between them
+ * has failed, and one must leave. The successor is chosen, because removing a member nearer the tail costs
+ * less.
  */
 export function ripeSuspicions(view: ManagerView, state: PlannerState, config: ChainConfig): Suspicion[] {
   const order = [

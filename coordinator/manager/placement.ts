@@ -41,7 +41,7 @@ export class Load {
   }
 
   weight = (chain: ChainId) => this.#weights.get(chain) ?? 0
-  /** The sum of the weights of a server's chains. */
+  /** How much data a server stores: the sum of its chains' rounded sizes (see `weightsOf`). */
   stored = (server: ServerId) => this.#stored.get(server) ?? 0
   heads = (server: ServerId) => this.#heads.get(server) ?? 0
   tails = (server: ServerId) => this.#tails.get(server) ?? 0
@@ -73,7 +73,7 @@ function weightsOf({ chains, servers }: ManagerView): Map<ChainId, number> {
 export const chainIds = (count: number): ChainId[] =>
   Array.from({ length: count }, (_, i) => asChainId(`c${i}`))
 
-/** Registered servers that are not being drained, sorted by id. */
+/** Registered servers that are not being drained (emptied of their chains), sorted by id. */
 const wantedServers = (view: ManagerView): ServerRegistration[] =>
   [...view.servers.values()]
     .filter(({ server }) => !isDraining(view, server))
@@ -87,8 +87,8 @@ const zoneCount = (servers: readonly { readonly zone: string }[]) =>
   new Set(servers.map(({ zone }) => zone)).size
 
 /**
- * Whether more servers would improve the placement: several chains would share few servers, or members would
- * share a zone.
+ * Whether waiting for more servers could improve the placement of new chains. That is so if there are several
+ * chains to spread, or if there are fewer failure zones than a chain has members.
  */
 export function couldBeSpreadBetter(view: ManagerView): boolean {
   const servers = eligibleServers(view)
@@ -152,9 +152,13 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
 }
 
 /**
- * Returns the cost of placing a chain on these members, given the load of all other chains. Costs are
- * compared element by element, and lower is better. The elements are: members that share a zone, and then the
- * members, bytes, heads and tails that their servers already have.
+ * Returns the cost of placing a chain on these servers, given the load of all other chains. The cost is a
+ * list. Two costs are compared element by element, and lower is better. The elements are:
+ * 1. How many members share a failure zone with an earlier member.
+ * 2. How many other replicas these servers host.
+ * 3. How much data of other chains they store, multiplied by this chain's size.
+ * 4. How many other chains have their head on the first server.
+ * 5. How many other chains have their tail on the last server.
  */
 export function strainOf(
   { servers }: ManagerView,
@@ -194,8 +198,8 @@ export function leastNeeded(
 }
 
 /**
- * Returns the initial slots of chain number `index`: its equal share, minus the slots that other chains have.
- * A chain that is added later has no slots until some are moved to it.
+ * Returns the initial hash slots of chain number `index`: its equal share, minus the slots that other chains
+ * already own. So a chain that is added to a running cluster starts with none.
  */
 export function freeSlots(view: ManagerView, index: number): readonly SlotRange[] {
   const own = evenSlotRanges(view.options.chainCount).slice(index, index + 1)
@@ -212,7 +216,10 @@ export interface SpareSearch {
   readonly state: PlannerState
   readonly load: Load
   readonly config: ChainConfig
-  /** Members that will remain. Their zones count as used. */
+  /**
+   * Members that will remain in the chain. A new member should come from a failure zone that none of them is
+   * in.
+   */
   readonly staying: readonly Member[]
 }
 
@@ -230,16 +237,23 @@ const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
     ({ server }) => memberOf(config, server) === null && config.joining?.server !== server,
   )
 
-/** A server that already holds the chain's data needs little more room. */
+/**
+ * Whether the server has disk space for the chain. Even a full server qualifies if it already holds the
+ * chain's data, because it needs little more.
+ */
 const hasRoom = ({ config }: SpareSearch, { full, holds }: ServerRegistration) =>
   !full || holds[config.chain] !== undefined
 
-/** Whether the chain's log may hold entries that the server cannot read. */
+/**
+ * Whether the server's protocol version is older than the chain's. It might then be unable to read the
+ * entries of the chain's log.
+ */
 const isTooOld = ({ config }: SpareSearch, server: ServerRegistration) =>
   protocolVersionOf(server) < protocolVersionOf(config)
 
 /**
- * Whether the server is in a backoff, because it recently failed to join this chain or was demoted from it.
+ * Whether the server must still wait before it joins this chain, because it recently failed to join it, or
+ * was removed from it on suspicion of failure.
  */
 function isOnProbation({ view, state, config, staying }: SpareSearch, server: ServerId): boolean {
   const alone = staying.filter(({ serving }) => serving).length < 2
@@ -261,8 +275,9 @@ export function whyNoSpare(search: SpareSearch): string {
 }
 
 /**
- * Returns the best spare that can take one more join. A zone that the chain does not use yet counts most.
- * Next comes having the chain's data on disk, because a delta is cheaper than a snapshot.
+ * Returns the best server to add to the chain, among those that are not busy with too many other joins. First
+ * choice is a server in a failure zone that the chain does not use yet. Second is a server with the chain's
+ * data on disk, because it copies only the missing entries instead of a snapshot.
  */
 export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const { view, state, load, config, staying } = search

@@ -41,8 +41,8 @@ import {
 } from './view.ts'
 
 /**
- * Advice for operators. It suggests a recovery, which loses no data. A reset may lose data, and is the last
- * resort.
+ * Advice for operators when the coordinators have lost a chain's configuration. It suggests `recover`, which
+ * loses no data, and not a reset, which may lose data.
  */
 const RECOVER = '`catenary coordinator recover --from-servers ...` brings the configuration back'
 
@@ -82,7 +82,8 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
       draft.waiting.push({ chain, reason: `${chain}: its znode holds no readable configuration` })
     } else planCreation(view, load, chain, i, readyToCreate, draft)
   }
-  // If the coordinators have lost changes, the tree may be wrong about which chain owns which slots.
+  // Move no hash slots and remove no chains if the coordinators have lost changes. Their configurations may
+  // then be wrong about which chain owns which slots.
   if (!isOutdated(view)) {
     planMoves(view, state, draft)
     planRemovals(view, state, draft)
@@ -114,8 +115,8 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
 }
 
 /**
- * Plans the next step of a slot move. A change of members has priority, because it writes the same
- * configuration.
+ * Plans the next step of moving hash slots between two chains. The step is skipped if this plan already
+ * changes one of the two chains, because both changes would write the same znode.
  */
 function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   const { proposal, waiting, done } = planSlots(view)
@@ -124,7 +125,8 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   const chains = [proposal?.chain, proposal?.pair?.chain]
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
   if (proposal.step === 'begin-move' && isInGrace(view, state)) return
-  if (proposal.config.yielding || proposal.pair?.config.yielding) return // the rotation ends first
+  // Let the change of the head finish first.
+  if (proposal.config.yielding || proposal.pair?.config.yielding) return
   if (proposal.step === 'end-move') state.moveEndedMs = view.nowMs
   if (proposal.step === 'begin-move' && view.nowMs - state.moveEndedMs < state.limits.betweenMovesMs) {
     draft.waiting.push({ chain: proposal.chain, reason: 'clients are still learning of the last move' })
@@ -201,8 +203,8 @@ function planCreation(
     .filter((one) => one.holds[chain] || newestSeen(one, chain) > 0)
     .map(({ server }) => server)
   if (holders.length > 0) {
-    // A first configuration is safe only if all servers are empty. These servers have data of the chain, so
-    // the coordinator has lost its tree.
+    // Do not create the chain. A first configuration is safe only on empty servers, but these servers have
+    // data of the chain. So the chain existed, and the coordinators have lost its configuration.
     const reason = `${chain} has no configuration, but ${names(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVER}`
     draft.waiting.push({ chain, reason })
     return
@@ -254,8 +256,8 @@ function planChange(
   const { config } = chainView
   const ahead = [...view.servers.values()].filter((server) => newestSeen(server, config.chain) > config.epoch)
   if (ahead.length > 0) {
-    // Change nothing. The members in the outdated configuration may have less data than these servers. They
-    // would serve stale data, or overwrite the newer data.
+    // Some servers have seen a newer epoch, so our configuration is outdated. Change nothing: the members
+    // that it lists may lack recent writes. They would serve stale data, or overwrite the newer data.
     const who = names(ahead.map(({ server }) => server))
     const reason = `${config.chain}: ${who} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}`
     draft.waiting.push({ chain: config.chain, reason })

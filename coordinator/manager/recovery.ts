@@ -31,8 +31,8 @@ export interface ServerReport {
 interface RecoveredChains {
   readonly configurations: readonly ChainConfig[]
   /**
-   * Warnings that explain why an unreachable server may know a newer configuration. Empty if the result is
-   * certain.
+   * Warnings that a server which did not answer may know a newer configuration than the recovered one. Empty
+   * if the result is certain.
    */
   readonly doubts: readonly string[]
   /** Chains of which no server knows a configuration. */
@@ -40,9 +40,9 @@ interface RecoveredChains {
 }
 
 /**
- * An operator may continue in spite of warnings. The epoch then jumps by this much, so that it is higher than
- * any epoch that an unreachable server has seen. Two configurations of one chain must never have the same
- * epoch.
+ * If an operator forces a recovery although some servers are unreachable, the chain's epoch jumps by this
+ * much. It is then higher than any epoch that those servers have seen. This matters because two
+ * configurations of one chain must never have the same epoch.
  */
 export const EPOCHS_SKIPPED = 1_000_000
 
@@ -81,8 +81,9 @@ export function recoverChains(
 }
 
 /**
- * Adds the chains that a server knows but the options lack. Servers adopt the options of coordinators that
- * were restored from an old backup, so every server's options may lack the chains that were added later.
+ * Raises the chain count in `options` to include every chain that a server knows. The count can be too low
+ * even in the servers' own options: if the coordinators were restored from an old backup, the servers have
+ * adopted the old options from it.
  */
 export function withKnownChains(options: ClusterOptions, heard: readonly ServerReport[]): ClusterOptions {
   const chainCount = heard

@@ -22,8 +22,8 @@ export function removalOf(
   emptySinceMs.set(chain, sinceMs)
   if (view.nowMs - sinceMs < limits.lingerMs)
     return `${chain} has no slots, and will be removed when clients have had ${limits.lingerMs / 1000} s for their last requests`
-  // Wait until the new owner's members have seen the end of the slot move. Otherwise a recovery could undo
-  // the move.
+  // Wait until all members of the chain that received the hash slots know that the move has ended. Otherwise
+  // a recovery from the servers' configurations could give the slots back to the removed chain.
   const { config: heir = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
   const late = heir?.members.find((member) => validReport(reports, heir, member) === null)
   if (late !== undefined) return `${chain} will be removed when ${late.server} has heard where its slots are`

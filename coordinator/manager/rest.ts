@@ -1,8 +1,8 @@
 import { isInGrace, type ManagerView, type Plan, type PlannerState } from './view.ts'
 
 /**
- * Whether the next plan can differ only if the tree changes: no work is left, and no timer is running. Call
- * it after `plan`, with the arguments and the result of that call.
+ * Whether the manager can sleep until a znode changes: the plan has no work, and no timer is running. Call it
+ * after `plan`, with the arguments and the result of that call.
  */
 export function isAtRest(
   view: ManagerView,

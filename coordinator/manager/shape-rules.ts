@@ -45,8 +45,9 @@ export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
 }
 
 /**
- * Makes another member the head, by order of an operator. The chain rotates until that member is first. This
- * waits for any slot move, because the head appends entries for the other chain during a move.
+ * Makes another member the head, by order of an operator. The chain rotates (the head becomes the tail) until
+ * that member is first. This waits while hash slots are moving, because the head then appends entries for the
+ * other chain of the move.
  */
 // Rule: rotation-without-yielding
 export function moveHead(chain: ChainCase): Change | null {
@@ -62,9 +63,9 @@ export function moveHead(chain: ChainCase): Change | null {
 }
 
 /**
- * Makes the head the tail once it has yielded. All members must first have seen the yielding configuration,
- * so that none of them misses a rotation and then sees two at once. Any other change of the configuration
- * also ends the yielding.
+ * Makes the head the tail, once it reports that it has stopped accepting writes (`yielded`). Every member
+ * must first have seen the configuration that asked the head to stop. Otherwise a member could miss one
+ * rotation, and then see two at once. Any other change of the configuration cancels the rotation.
  */
 export function rotateChain(chain: ChainCase): Change | null {
   const { config, state, view } = chain

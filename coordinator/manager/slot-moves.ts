@@ -28,7 +28,10 @@ import {
 interface SlotPlan {
   readonly proposal: Proposal | null
   readonly waiting: ChainNote | null
-  /** Orders that have been carried out, or name a chain that no longer takes slots. */
+  /**
+   * Orders to move hash slots that can be deleted: they have been carried out, or their target chain is being
+   * removed.
+   */
   readonly done: readonly SlotOrder[]
 }
 
@@ -37,7 +40,7 @@ interface Known {
   readonly expectedVersion: number
 }
 
-/** Plans the next step for the slots. Only one move runs at a time. */
+/** Plans the next step of moving hash slots between chains. Only one move runs at a time. */
 export function planSlots(view: ManagerView): SlotPlan {
   const chains = new Map<ChainId, Known>()
   for (const [chain, { config, dataVersion }] of view.chains)
@@ -82,8 +85,8 @@ const takesSlots = ({ options }: ManagerView, { chain, removed }: ChainConfig): 
   !removed && isWanted(options, chain)
 
 /**
- * Returns an order that moves the slots of unwanted chains to the chain with the fewest slots. It matters
- * only if the operator's orders were lost, or left out some slots.
+ * Returns an order that moves the hash slots of chains that are to be removed. They go to the remaining chain
+ * with the fewest slots. This is a fallback, in case the operator's orders were lost or left out some slots.
  */
 function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
@@ -101,9 +104,9 @@ export function whySlotsStay({ options }: ManagerView): string | null {
 }
 
 /**
- * Returns a message if a member has not yet seen the end of the last move, otherwise null. A scan uses the
- * number of each chain's last move to detect that it has missed keys. If the next move began now, a scan
- * might not detect a lagging member.
+ * Returns a message if a member has not yet seen the end of the last move of hash slots, otherwise null. The
+ * next move must wait for that member. The reason: a scan of all keys compares the chains' move numbers to
+ * detect that it has missed keys. After a further move, it might not notice that this member is behind.
  */
 function whoLags(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, last: number): string | null {
   for (const [chain, { config }] of last === 0 ? [] : chains) {
@@ -152,9 +155,9 @@ function goOn(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, move: Slot
 }
 
 /**
- * If one of the two chains has already finished a move, returns how it ended. Both configurations are written
- * together, so this happens only after a recovery, which may find a newer configuration for one of the
- * chains.
+ * If only one of the two chains has finished a move of hash slots, returns how the move ended there. Normally
+ * both configurations are written together. They can differ only after a recovery from the servers, which may
+ * find a newer configuration for one chain than for the other.
  */
 function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
   if (from.moving?.number === move.number && to.moving?.number === move.number) return null
@@ -164,9 +167,9 @@ function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' |
 }
 
 /**
- * Whether every member of both chains has stored the handover of the slots on its disk. The reports count
- * only if the old chain's epoch has not changed since the handover. Otherwise its members may have lost the
- * handover in a power cut, and accepted more writes.
+ * Whether a move of hash slots can end: every member of both chains reports that it has the handover of the
+ * slots on its disk. The reports count only if the giving chain's epoch has not changed since the handover.
+ * Otherwise that chain may have lost the handover in a power cut, and accepted more writes to those slots.
  */
 // Rule: moved-before-whole
 const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
@@ -179,15 +182,18 @@ const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: Sl
     }),
   )
 
-/** Records how far a watch must read the old chain, in case that chain is removed later. */
+/**
+ * Sets `givenUpTo`: the version of the entry with which the chain gave the hash slots away. If the chain is
+ * removed later, a watch can tell from it whether it has seen all of the chain's changes.
+ */
 function withGivenUpTo(view: ManagerView, from: ChainConfig, move: SlotMove): ChainConfig {
   if (lastMoveOf(from) >= move.number) return from
   const { took } =
     view.chains
       .get(move.to)
       ?.reports.find((one) => one.took?.move === move.number && one.took.epoch === from.epoch) ?? {}
-  // After a recovery the version may be unknown. Use a huge one, because no watch can be sure that it has
-  // seen everything.
+  // After a recovery, the version of the handover may be unknown. Use a huge one then, so that no watch
+  // wrongly concludes that it has seen all changes of this chain.
   return { ...from, givenUpTo: took?.version ?? Number.MAX_SAFE_INTEGER - 1 }
 }
 

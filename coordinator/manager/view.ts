@@ -7,19 +7,22 @@ import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 /** An operator's order in the chain's `reset` znode: restart the chain from whatever data this server has. */
 export interface ResetOrder {
   readonly server: ServerId
-  /** The incarnation that the operator inspected, or null for any incarnation. */
+  /**
+   * The incarnation (one run of the server's process) that the operator inspected. The reset is refused if
+   * the server has restarted since. Null accepts any incarnation.
+   */
   readonly incarnation: Incarnation | null
 }
 
 /**
- * When a drained server leaves a chain. `once-replaced`: when the chain has enough members without it.
- * `at-once`: as soon as any other member is serving.
+ * When a server that an operator drains (empties of its chains) leaves each chain. `once-replaced`: when the
+ * chain has enough members without it. `at-once`: as soon as any other member is serving.
  */
 export type DrainOrder = 'once-replaced' | 'at-once'
 
 /** An operator's order to move `slots` to the chain `to`. */
 export interface SlotOrder {
-  /** Name of its znode. */
+  /** Name of the znode that holds this order. */
   readonly name: string
   readonly to: ChainId
   readonly slots: readonly SlotRange[]
@@ -47,9 +50,9 @@ export interface ChainView {
 }
 
 /**
- * The cluster as the manager sees it. `servers` is never older than the configurations. So if a member's
- * incarnation is not registered, its session has expired since it was admitted, and that incarnation will
- * never return. If `servers` were older, a member that was just admitted would look dead.
+ * The cluster as the manager sees it. `servers` must never be older than the configurations in `chains`,
+ * because a member that was just added would then look dead. Thanks to this rule, a member that is missing
+ * from `servers` has really lost its session. It can return only as a new incarnation.
  */
 export interface ManagerView {
   /** The time of the manager's monotonic clock. */
@@ -58,13 +61,12 @@ export interface ManagerView {
   readonly options: ClusterOptions
   readonly servers: ReadonlyMap<ServerId, ServerRegistration>
   readonly chains: ReadonlyMap<ChainId, ChainView>
-  /** Servers with a drain marker, and what it says. */
+  /** The servers that an operator has ordered to leave all their chains, and how soon each must leave. */
   readonly drains: ReadonlyMap<ServerId, DrainOrder>
   readonly orders: Orders
   /**
-   * Registered servers that have not renewed their registration since any server last registered or
-   * unregistered. A live server renews at once after such an event, so a silent server may have died at the
-   * same moment.
+   * Registered servers that may already be dead. Whenever any server registers or unregisters, all live
+   * servers renew their registrations at once. These servers have not done so since the last such event.
    */
   readonly silent: ReadonlySet<ServerId>
   /** Orders to move slots, the oldest first. Absent: there are none. */
@@ -101,7 +103,10 @@ interface ConfigWrite {
 
 /** One configuration to be written by compare-and-set. */
 export interface Proposal extends ConfigWrite {
-  /** The configuration of a second chain, to be written in the same transaction. */
+  /**
+   * The configuration of a second chain, to be written in the same transaction. A move of hash slots changes
+   * two chains at once.
+   */
   readonly pair?: ConfigWrite
   readonly step: ProposalStep
   /** A sentence that explains the change to operators. */
@@ -118,9 +123,12 @@ export interface Plan {
   readonly proposals: readonly Proposal[]
   /** Chains that are waiting for something, each with the reason. */
   readonly waiting: readonly ChainNote[]
-  /** Chains that have all their members, but in fewer zones than there could be. */
+  /** Chains that have all their members, but spread over fewer failure zones than are available. */
   readonly misplaced: readonly ChainNote[]
-  /** Reset orders that must not be obeyed, now or later: their znodes are to be deleted. */
+  /**
+   * Operators' orders to reset a chain that the manager has refused. Their znodes are to be deleted, so that
+   * they are not obeyed later.
+   */
   readonly refusedResets: readonly ChainNote[]
   /** Orders to move slots that have been carried out: their znodes are to be deleted. */
   readonly doneOrders: readonly SlotOrder[]
@@ -134,18 +142,21 @@ export interface Plan {
 interface Backoff {
   readonly untilMs: Millis
   /**
-   * Used instead of `untilMs` while the chain has only one serving member. A server that was demoted on
-   * suspicion may be healthy, and a second copy of the data matters more.
+   * Used instead of `untilMs` while the chain has only one serving member, and may be earlier. A server that
+   * was removed on suspicion may be healthy, and the chain urgently needs a second copy of its data.
    */
   readonly whileAloneMs: Millis
 }
 
-/** The memory of one manager between rounds. Losing it is harmless: suspicions and backoffs start again. */
+/**
+ * What a manager remembers from one plan to the next, mostly timers. Losing it is harmless: the timers start
+ * again.
+ */
 export interface PlannerState {
   readonly limits: PlannerLimits
   /**
-   * While chains are still to be created: when the first server was seen, the number of servers, and when
-   * that number last changed.
+   * Tracks the wait for servers before chains are created: when the first server was seen, the number of
+   * servers, and when that number last changed.
    */
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** When this manager last proposed to end a move of slots. */
@@ -154,17 +165,22 @@ export interface PlannerState {
   readonly missingSinceMs: Map<ChainId, number>
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
-  /** When each suspicion was first seen. The key is `chain/by/suspect`. */
+  /**
+   * When the manager first saw each suspicion (a member's report that another one seems to have failed). The
+   * key is `chain/reporter/suspect`.
+   */
   readonly suspicions: Map<string, number>
   /** When each server may join a chain again. The key is `chain/server`. */
   readonly backoffs: Map<string, Backoff>
-  /** When a demoted member was last seen leaving. */
+  /** For each chain, the last time at which a member was seen leaving because it was suspected of failure. */
   readonly demotions: Map<ChainId, number>
   /** For each chain, the member that was asked to leave without a backoff (see `release`). */
   readonly releases: Map<ChainId, ServerId>
-  /** When each chain's head was asked to yield. */
+  /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
   readonly yieldingSinceMs: Map<ChainId, number>
-  /** For each chain whose rotation was aborted, the earliest time of the next attempt. */
+  /**
+   * For each chain whose change of the head (rotation) was aborted, the earliest time of the next attempt.
+   */
   readonly rotationBackoffs: Map<ChainId, number>
 }
 
@@ -203,7 +219,10 @@ export const sessionTimeoutOf = ({ options, servers }: ManagerView): number =>
 export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean =>
   view.nowMs - view.electedAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
 
-/** Whether a member's server is registered, in the same incarnation that was admitted to the chain. */
+/**
+ * Whether a member is alive: its server is registered, and has the same incarnation (run of the process) as
+ * when it entered the chain.
+ */
 export const isLive = (
   view: ManagerView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
@@ -213,13 +232,19 @@ export const isLive = (
 export const newestSeen = ({ holds, seen }: ServerRegistration, chain: ChainId): number =>
   Math.max(holds[chain]?.epoch ?? 0, seen?.[chain] ?? 0)
 
-/** Whether a server knows a newer configuration than the tree: the coordinators may have lost changes. */
+/**
+ * Whether any server has seen a newer epoch of a chain than the coordinators have. That means that the
+ * coordinators may have lost changes.
+ */
 export const isOutdated = ({ servers, chains }: ManagerView): boolean =>
   [...servers.values()].some((server) =>
     [...chains].some(([chain, { config }]) => config !== null && newestSeen(server, chain) > config.epoch),
   )
 
-/** Returns the report of this incarnation for this epoch. All other reports must be ignored (trap 14). */
+/**
+ * Returns a member's report about its replica, or null if it has no current one. A report from an earlier run
+ * (incarnation) of the server, or for another epoch, is stale and must be ignored.
+ */
 export const validReport = (
   reports: readonly ReplicaReport[],
   config: ChainConfig,

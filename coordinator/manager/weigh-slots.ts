@@ -1,4 +1,7 @@
-/** Balances chains by the weight of their slots, measured in bytes or in requests. */
+/**
+ * Balances chains by moving hash slots between them. Each slot has a weight: its bytes, or its number of
+ * requests.
+ */
 import type { ChainId } from '../../protocol/ids.ts'
 import { joinRanges, type SlotRange, sumOver } from '../../protocol/slots.ts'
 
@@ -14,10 +17,14 @@ interface Scale {
   weight: number
 }
 
-/** A move is not worth its cost if its two chains differ by less than this share of the mean. */
+/**
+ * No slots move between two chains whose loads differ by less than this fraction of the mean load. Such a
+ * move is not worth its cost.
+ */
 const TOLERANCE = 0.1
 /**
- * How many slots a move may skip. Each skipped slot splits a range, and every client must know all ranges.
+ * How many hash slots a move may skip because they are too heavy. The limit exists because each skipped slot
+ * splits a range of slots, and every client must know all ranges.
  */
 const HOLES_MAX = 3
 
@@ -55,8 +62,8 @@ export function evenWeights(
 }
 
 /**
- * Moves the giver's last slots to the taker until one of the two chains reaches the mean. Slots that are too
- * heavy are skipped.
+ * Moves hash slots from the overloaded chain `giver` to `taker`, last slot first, until one of the two
+ * reaches the mean load. Slots that are too heavy are skipped.
  */
 function shift(giver: Scale, taker: Scale, mean: number, weights: readonly number[]): SlotRange[] {
   const taken: number[] = []
@@ -69,7 +76,8 @@ function shift(giver: Scale, taker: Scale, mean: number, weights: readonly numbe
       if (++holes > HOLES_MAX) break
       continue
     }
-    // An empty slot is moved only if that keeps a range contiguous.
+    // Slots of weight 0 at the end of `taken` are dropped below. So such a slot moves only if that keeps a
+    // range contiguous.
     taken.push(slot)
     if (weight > 0) count = taken.length
     giver.weight -= weight

@@ -1,4 +1,7 @@
-/** Asks a running ensemble for its members. A joining member needs their addresses before it has a log. */
+/**
+ * Asks a running ensemble (group of coordinators) for its members. A coordinator that joins it needs their
+ * addresses, and has no Raft log yet to read them from.
+ */
 
 import { coordinator } from '../../client/coordinator/client.ts'
 import { plainHost } from '../../protocol/address.ts'

@@ -1,12 +1,14 @@
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 
-/** How many connection numbers each incarnation number of the data directory reserves. */
+/**
+ * Connection numbers are reserved on disk in blocks of this size, so that few connections need a disk write.
+ */
 const BLOCK = 1000
 
 /**
- * Assigns numbers to client connections. The numbers always increase, also across restarts, because the state
- * machine uses them to tell which of a session's connections is older. They are reserved in blocks, one per
- * durable incarnation number of the data directory.
+ * Assigns numbers to client connections. The numbers always increase, also across restarts, because they show
+ * which of a session's connections is older. They are reserved in blocks. Each block takes the next value of
+ * a durable counter in the data directory (`nextIncarnation`).
  */
 export class ConnectionNumbers {
   readonly #data: Pick<DataDirectory, 'nextIncarnation'>

@@ -29,10 +29,10 @@ export const raftWalOf = (id: string, { path, dataId }: Pick<DataDirectory, 'pat
 })
 
 /**
- * Whether the log contains a session id in the old format, which was built from the zxid alone. Builds before
- * release 0.2.0 used that format, and the last of them wrote the same version number into the directory. This
- * release would compute another id when it replays the log, and would then refuse every write of that
- * session.
+ * Whether the log contains a session id in the old format, which was built from the log index (zxid) alone.
+ * This release cannot replay such a log: it would compute another id, and then refuse every write of that
+ * session. The log must be searched, because the last builds with that format (before 0.2.0) wrote the same
+ * version number into the directory as 0.2.0.
  */
 function hasOldSessionIds({ directory, owner }: ReturnType<typeof raftWalOf>): boolean {
   if (!existsSync(directory)) return false
@@ -42,7 +42,8 @@ function hasOldSessionIds({ directory, owner }: ReturnType<typeof raftWalOf>): b
     const { index, command } = record.entry
     if (command === null || decodeFounding(command) !== null || decodeMembership(command) !== null) continue
     const { session } = decodeCommand(command)
-    // In the new format, the bits below the top byte hold the time, which is far greater than any zxid.
+    // Without its top byte, an old id is the index of an earlier entry, and so is below `index`. A new id
+    // holds the time in those bits, which is far greater than any index.
     if (session !== 0n && BigInt.asUintN(56, session) < index) return true
   }
   return false

@@ -1,5 +1,5 @@
 /**
- * Everything that a coordinator process consists of: the member itself, a manager that may be elected, and
+ * Starts the parts of a coordinator process: the coordinator itself, a chain manager that may be elected, and
  * the http listener.
  */
 
@@ -82,8 +82,8 @@ export async function startCoordinatorProcess(
     logger,
     onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
   })
-  // The manager connects to the members that the log lists, at this process's actual address for our own
-  // member. A member that the log no longer lists may serve an old tree.
+  // The manager connects to the coordinators that the Raft log lists, and prefers that list to the one in the
+  // options. A coordinator that the log no longer lists may serve stale znodes.
   const known = member.memberAddresses.map(addressText)
   const named = members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
@@ -149,10 +149,10 @@ function httpAnswers(parts: {
 }
 
 /**
- * Returns the members to start with. A joining member asks the ensemble for them once. Afterwards it finds
- * them in its own log.
+ * Returns the list of coordinators to start with. A coordinator that joins an ensemble asks the running ones
+ * for it, but only at its first start. Later it finds the list in its own log.
  *
- * @throws if no member answers in time.
+ * @throws if no coordinator answers in time.
  */
 async function knownMembers(
   { id, members }: CoordinatorProcessOptions,

@@ -1,6 +1,6 @@
 /**
- * A member of the coordinator ensemble in a process of its own: gives `CoordinatorMember` its files, sockets
- * and clocks.
+ * Runs one coordinator in a real process. It gives `CoordinatorMember`, which has the logic, its files,
+ * sockets and clocks.
  */
 import { join } from 'node:path'
 import { nodeTimers } from '../../client/node-timers.ts'
@@ -35,7 +35,10 @@ export interface Coordinator {
   /** Client addresses of all members, from the log. Empty until the ensemble has stored its members there. */
   readonly memberAddresses: readonly Address[]
   status(): MemberStatus
-  /** Time from the arrival of a packet to its reply, by operation, since the start or `srst`. */
+  /**
+   * Time from the arrival of a packet to its reply, by operation. Counted since the start, or since
+   * ZooKeeper's `srst` command reset the statistics.
+   */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
   /** Durations of the log's fdatasync calls. */
   readonly syncTimes: LatencyHistogram
@@ -101,8 +104,8 @@ class MemberHost implements Coordinator {
 
   get memberAddresses(): readonly Address[] {
     const members = this.#member === null ? [] : newestOf(this.#member.raft.memberships).members
-    // For our own member, use the actual address. It may differ from the one in the log, and our manager must
-    // reach it.
+    // For this coordinator itself, use the address that it really listens on. The address in the log may
+    // differ, and the manager in this process must be able to connect.
     return members.flatMap((member) =>
       member.id === this.#options.id ? this.clientAddress : (addressesOf(member)?.client ?? []),
     )

@@ -9,7 +9,10 @@ import {
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 
-/** The facts that all members of one ensemble share, from its first entry on. */
+/**
+ * The identity of an ensemble (a group of coordinators with one Raft log). It is chosen once and stored in
+ * the log, so all members share it.
+ */
 export interface Ensemble {
   /** A unique id, so that the data of two ensembles is never mixed. */
   readonly id: string
@@ -28,7 +31,7 @@ export interface Secrets {
   isPasswordOf(ensemble: Ensemble, session: bigint, password: Uint8Array | null): boolean
 }
 
-const MAGIC = 0x43544e45 // CTNE; a znode command begins with its small format number
+const MAGIC = 0x43544e45 // "CTNE" in ASCII; no znode command begins with these bytes
 const FORMAT = 1
 
 const FOUNDING = record('Founding', [
@@ -49,7 +52,8 @@ export function encodeFounding({ id, secret }: Ensemble): Uint8Array {
 }
 
 /**
- * Decodes a founding entry. Returns null for any other entry.
+ * Decodes the founding entry: the log entry that gives a new ensemble its id and secret. Returns null for any
+ * other entry.
  * @throws {JuteError} if the founding entry has an unknown format.
  */
 export function decodeFounding(bytes: Uint8Array): Ensemble | null {

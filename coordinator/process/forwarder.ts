@@ -17,9 +17,11 @@ import { type Ensemble, encodeFounding } from './ensemble.ts'
 export interface ForwarderServices {
   /** Sends a command to the leader, if that is another member. */
   sendCommand(leader: MemberId, command: Uint8Array): void
-  /** Tells a member that its command was not proposed. */
+  /** Tells the coordinator that forwarded a command that we did not add it to the Raft log. */
   sendRejected(member: MemberId, connection: number): void
-  /** A request of this session has reached the leader. */
+  /**
+   * Reports that the leader has received a request of this session, so that the session's timeout restarts.
+   */
   heard(session: bigint): void
   /** Closes a client's connection, because the outcome of its command is unknown. */
   closeClient(connection: number): void
@@ -27,7 +29,7 @@ export interface ForwarderServices {
   wallMs(): number
 }
 
-/** A command to propose, and whom to notify if it is rejected. */
+/** A command that waits to be proposed to Raft, and whom to notify if Raft rejects it. */
 interface Candidate {
   readonly bytes: Uint8Array
   /** The member that forwarded the command, or `null` for this member. */
@@ -47,15 +49,24 @@ export class Forwarder {
   readonly #services: ForwarderServices
   /** The last known leader. Pending commands were sent to it. */
   #leadership: Leadership | null = null
-  /** True while this member knows of no leader, though the last one may still believe that it leads. */
+  /**
+   * True while this coordinator knows of no current leader. The previous leader may not have noticed yet that
+   * it no longer leads.
+   */
   #leaderless = true
   #leads = false
   /** Commands of our clients that arrived while there was no leader. They are sent once there is one. */
   #unsent: Command[] = []
-  /** Commands that this member, as the leader, proposes together at the end of the iteration. */
+  /**
+   * Commands that this coordinator, as the leader, will propose to Raft in one batch at the end of this event
+   * loop iteration.
+   */
   #candidates: Candidate[] = []
   #proposing: readonly Candidate[] = []
-  /** Number of commands that were sent and are not applied yet, by connection of this member. */
+  /**
+   * For each client connection of this coordinator, the number of its commands that were sent to the leader
+   * and are not applied yet.
+   */
   readonly #pending = new Map<number, number>()
   /** The command that opens each connection's session, while it is sent but not yet applied. */
   readonly #openings = new Map<number, Command>()
@@ -140,7 +151,10 @@ export class Forwarder {
     }
   }
 
-  /** Deletes these znodes if they are still overdue when this is applied. */
+  /**
+   * Proposes to delete these expired container and TTL znodes. Each is deleted only if it is still expired
+   * when the command is applied.
+   */
   reap(paths: readonly string[]): void {
     const timeWallMs = this.#services.wallMs()
     for (const path of paths) {
@@ -150,7 +164,7 @@ export class Forwarder {
     }
   }
 
-  /** Proposes to abort the running `reconfig`. */
+  /** Proposes to abort the running `reconfig` (a change of the set of coordinators). */
   abandonReconfig(): void {
     const op = { type: 'abandon-reconfig' } as const
     const bytes = encodeCommand({
@@ -184,7 +198,8 @@ export class Forwarder {
 
   onRejected(id: ProposalId): void {
     const candidate = this.#proposing[id]
-    if (candidate === undefined || candidate.connection === 0) return // internal: proposed again later
+    // If no client waits, the command is our own, and we will propose it again.
+    if (candidate === undefined || candidate.connection === 0) return
     if (candidate.from === null) this.onLost(candidate.connection)
     else this.#services.sendRejected(candidate.from, candidate.connection)
   }
@@ -217,7 +232,10 @@ export class Forwarder {
     for (const command of this.#unsent.splice(0)) this.forward(command)
   }
 
-  /** Messages to this peer may be lost. */
+  /**
+   * Called when messages to this peer may have been lost. If it is the leader, all commands that we forwarded
+   * to it count as lost.
+   */
   onLinkLost(peer: MemberId): void {
     if (this.#leadership?.leader === peer) this.#closePending()
   }

@@ -32,7 +32,10 @@ export class LeaderDuties {
   #reapedMs = 0
   /** Whether a tick has passed since the last check for expired sessions. */
   #expiryDue = false
-  /** The term in which this member last proposed the founding entry. */
+  /**
+   * The Raft term in which this coordinator last proposed the founding entry, which gives a new ensemble its
+   * id and secret.
+   */
   #foundedInTerm = -1
 
   constructor(parts: LeaderParts) {
@@ -50,8 +53,8 @@ export class LeaderDuties {
   }
 
   /**
-   * Runs after the sockets have been read, so that a session that was active in this iteration is not
-   * expired.
+   * Runs at the end of an event loop iteration, after the sockets have been read. So a session whose packet
+   * has just arrived is not expired by mistake.
    */
   onIterationEnd(nowMs: number): void {
     if (this.#expiryDue) {
@@ -67,8 +70,8 @@ export class LeaderDuties {
     const { machine, ports, forwarder, raftHost } = this.#parts
     const { role, commit, term } = raftHost.raft
     if (machine.ensemble !== null || role.type !== 'leader') return
-    // Wait until our own first entry is committed. Only then do we know that no earlier leader has committed
-    // a founding entry.
+    // Wait until the first entry of our own term is committed. Only then have we applied all earlier entries,
+    // and know that no earlier leader has already chosen the ensemble's id and secret.
     if (commit < role.noopIndex || this.#foundedInTerm === term) return
     this.#foundedInTerm = term
     forwarder.found(ports.secrets.newEnsemble())

@@ -6,14 +6,14 @@ import type { MemberSettings } from './options.ts'
 
 const ZOOKEEPER_TICK_MS = 500
 /**
- * The default limit for session timeouts. ZooKeeper grants at most 20 ticks, which is 40 s with its usual
- * tick. Programs such as Patroni ask for 30 s and do not check what they were granted. Our tick is shorter,
- * but that must not shorten their sessions.
+ * By default, clients may get a session timeout of at least this length. ZooKeeper's limit is 20 ticks, which
+ * is 40 s with its usual tick. Our tick is shorter, so 20 ticks would be too little: programs such as Patroni
+ * ask for 30 s, and do not check what they were granted.
  */
 const LONG_SESSION_MS = 40_000
 const INT_MAX = 0x7fffffff
 const MAX_CLIENT_CONNECTIONS = 60
-/** This many sessions take 100 MB. */
+/** Default limit on the number of sessions. This many sessions take 100 MB of memory. */
 const SESSIONS_MAX = 200_000
 const SLOW_CLIENT_MS = 30_000
 const HELD_BYTES_MAX = 256 * 1024 * 1024

@@ -8,8 +8,8 @@ import { type EnsembleRow, electionPortBeside, rowOf, textOfRow } from '../znode
 import { type EnsembleMember, memberNumberOf } from './options.ts'
 
 /**
- * Returns a member's row for the ensemble's first configuration. When all members run in one process, they
- * have ids but no addresses.
+ * Returns a coordinator's entry for the first Raft configuration of a new ensemble. If all coordinators run
+ * in one process, they have no addresses, and placeholders are used.
  */
 export function foundingRow(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): MemberRow {
   const { id, host = id, peerPort = 1, clientPort = 1 } = member
@@ -26,15 +26,16 @@ export function foundingRow(member: Pick<EnsembleMember, 'id'> & Partial<Ensembl
 }
 
 /**
- * Formats a row's address. The member number is left out, because the id has it. The role is fixed, because
- * `voter` has it.
+ * Formats a coordinator's address as it is stored in the Raft log: ZooKeeper's `server.N=...` line without
+ * `server.N=`. The role in the text is always `participant`, because the real role is stored separately, in
+ * `voter`.
  */
 const rowText = (row: EnsembleRow): string =>
   textOfRow({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
 
 /**
- * Converts a ZooKeeper row to a Raft member. A new member's id gets the same prefix as the ids in `like`,
- * followed by its number.
+ * Converts a line of `/zookeeper/config` to a Raft member. A new member's id is formed like the ids in
+ * `like`: beside `coordinator-1`, number 4 becomes `coordinator-4`.
  */
 export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): MemberRow {
   const known = like.find(({ id }) => memberNumberOf(id) === row.number)
@@ -59,7 +60,10 @@ export function withElectionPorts(members: readonly MemberRow[]): readonly Membe
   return corrected.some((member, n) => member !== members[n]) ? corrected : null
 }
 
-/** Converts Raft members to ZooKeeper rows. The role is taken from `voter`. */
+/**
+ * Converts Raft members to the lines of `/zookeeper/config`. A voter becomes a `participant`, and any other
+ * member an `observer`.
+ */
 export function ensembleRowsOf(members: readonly MemberRow[]): EnsembleRow[] {
   return members.flatMap(({ id, voter, address }) => {
     const row = rowOf(`server.${memberNumberOf(id)}=${address}`)

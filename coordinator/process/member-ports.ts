@@ -1,4 +1,7 @@
-/** The parts of its process that a member of the ensemble needs. */
+/**
+ * The interfaces through which a coordinator uses clocks, disk and network. A real process or the simulator
+ * provides them.
+ */
 
 import type { Timers } from '../../protocol/timers.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -31,7 +34,7 @@ export interface MemberPorts {
    */
   writeSnapshot(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void
   readonly logger: Logger
-  /** Facts about the process, for the four-letter words. Default: none. */
+  /** Facts about the process, for ZooKeeper's admin commands such as `envi` and `conf`. Default: none. */
   readonly processFacts?: ProcessFacts
   /** Called once, when this member has failed and stopped sending messages. */
   onFailure(error: Error): void

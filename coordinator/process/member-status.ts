@@ -1,4 +1,4 @@
-/** Collects the status of a member, and the facts for ZooKeeper's four-letter words. */
+/** Collects a coordinator's status, for `/status` and for ZooKeeper's admin commands such as `srvr`. */
 import { asLogIndex } from '../raft/ids.ts'
 import { type Raft, statusOf } from '../raft/state.ts'
 import type { WatchTable } from '../znodes/watches.ts'
@@ -82,7 +82,7 @@ function ephemeralCount({ tree }: StateMachine): number {
   return count
 }
 
-/** The facts for the four-letter words. */
+/** Collects the numbers that ZooKeeper's admin commands (four-letter words such as `srvr`) report. */
 export function factsIn({ raft, machine, elections, upMs, serving }: View): ServerFacts {
   const { tree } = machine
   const { peers, commit, snapshot } = statusOf(raft)

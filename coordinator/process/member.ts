@@ -43,7 +43,7 @@ import type { MemberStatus } from './status.ts'
 
 const TICK_MS = 50
 const TREE_BYTES_MAX = 512 * 1024 * 1024
-/** How often a member reports its active sessions to the leader. */
+/** How often a coordinator tells the leader which client sessions were active, so that they do not expire. */
 const HEARD_MS = 100
 
 export class CoordinatorMember {
@@ -68,17 +68,21 @@ export class CoordinatorMember {
   #elections = 0
   #iterationEnds = false
   /**
-   * True while `#endIteration` runs. Messages to peers are then flushed by it, and need no further iteration.
+   * True while `#endIteration` runs. That method ends by sending all queued messages to peers, so a message
+   * that is queued meanwhile need not schedule it again.
    */
   #endsTurn = false
   #leader: MemberId | null = null
   /**
-   * When the last leader was lost. `null` while there is a leader, and after the clients have been
-   * disconnected.
+   * The time at which this coordinator lost its leader. `null` while it has a leader, and also once it has
+   * disconnected its clients for lack of one.
    */
   #leaderlessMs: number | null = null
   #saidHeardMs = 0
-  /** Reads that no leader has confirmed. They are retried at the next tick. */
+  /**
+   * Requests for a linearizable read that failed because no Raft leader confirmed them. They are retried at
+   * the next tick.
+   */
   #refusedReads: ReadId[] = []
   #failure: Error | null = null
   #stopped = false
@@ -138,7 +142,8 @@ export class CoordinatorMember {
   }
 
   /**
-   * Starts the ticks, and with them elections. The member handles messages from peers even before this call.
+   * Starts Raft's timer ticks, so that this coordinator can start elections. It handles messages from peers
+   * even before this call.
    */
   start(): void {
     this.#leaderlessMs = this.#nowMs
@@ -160,8 +165,8 @@ export class CoordinatorMember {
     const own = this.#ports.identity.clusterId ?? ''
     if (ensembleId !== '' && own !== '' && ensembleId !== own)
       throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${own}`)
-    // Accept an unknown sender from our own ensemble: it may be in a configuration that we have not received
-    // yet. A joining member does not know any member yet.
+    // Accept an unknown sender from our own ensemble, because it may have been added by a log entry that we
+    // have not received yet. A coordinator that is joining has no ensemble id yet, so it accepts any sender.
     const mayKnowMore = own === '' ? this.#settings.joins === true : ensembleId === own
     if (!isMember && !mayKnowMore) throw new FrameError('it is no member of this ensemble')
     for (const message of messages)
@@ -192,7 +197,7 @@ export class CoordinatorMember {
     }
   }
 
-  /** Messages to this peer, or from it, may be lost. */
+  /** Called when messages to this peer, or from it, may have been lost. */
   onLinkLost(peer: MemberId): void {
     if (!this.#stopped) this.#forwarder.onLinkLost(peer)
   }
@@ -224,8 +229,9 @@ export class CoordinatorMember {
   }
 
   /**
-   * Disconnects the clients if this member has had no leader for too long, because it may be partitioned from
-   * a leader. It waits for two elections, because the first may end in a split vote.
+   * Disconnects the clients if this coordinator has had no leader for too long, so that they try another one.
+   * It may be cut off from the majority. It waits for two election timeouts, because the first election may
+   * end in a split vote.
    */
   #sendClientsAway(nowMs: number): void {
     if (this.#leaderlessMs === null) return
@@ -236,7 +242,7 @@ export class CoordinatorMember {
     this.#queue.step({ type: 'stop-serving' })
   }
 
-  // The end of the iteration.
+  // Work that is batched until the end of the event loop iteration.
 
   #touched(): void {
     if (this.#iterationEnds) return
@@ -273,7 +279,7 @@ export class CoordinatorMember {
     this.#ports.peers.learn?.(newestOf(memberships).members)
   }
 
-  // Effects of the cores.
+  // Callbacks that carry out the effects of Raft and of the request queue.
 
   readonly #raftUser: RaftUser = {
     send: (to, message) => {
@@ -304,8 +310,9 @@ export class CoordinatorMember {
   }
 
   /**
-   * Runs `read`, and fails this member if the data cannot be decoded. If it skipped the data, its tree would
-   * differ from the other members' trees.
+   * Runs `read`, which decodes and applies a log entry or a snapshot. If the data cannot be decoded, this
+   * coordinator stops. It must not skip the data, because its znodes would then differ from those of the
+   * other coordinators.
    */
   #reading(what: string, read: () => void): void {
     if (this.#failure !== null) return
@@ -338,8 +345,9 @@ export class CoordinatorMember {
   }
 
   /**
-   * Lets a local client run a `reconfig` without an ACL check, if no administrator is configured. The ACL of
-   * `/zookeeper/config` allows only administrators, so nobody could change the members otherwise.
+   * Lets a client on this machine change the set of coordinators (`reconfig`) without an ACL check, if no
+   * administrator is configured. Otherwise nobody could do it, because the ACL of `/zookeeper/config` allows
+   * only administrators.
    */
   #ofOperator(command: Command): Command {
     const { op, owner } = command
@@ -392,8 +400,8 @@ export class CoordinatorMember {
       if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
       this.#queue.step(event)
     },
-    // Accept new clients during an election, for as long as connected clients are kept. The other members
-    // have no leader either.
+    // Accept new clients even during an election, until we give up and disconnect all clients. Refusing them
+    // would not help, because the other coordinators have no leader either.
     takesClients: () =>
       this.isServing ||
       (this.#leaderlessMs !== null && this.#machine.ensemble !== null && this.#failure === null),

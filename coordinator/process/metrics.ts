@@ -19,7 +19,7 @@ export const coordinatorMetrics = (look: () => CoordinatorView): MetricPage<Coor
 
 type NumberIn<Status> = { [Name in keyof Status]: Status[Name] extends number ? Name : never }[keyof Status]
 
-/** Reads a number of the coordinator's status. */
+/** Returns a function that reads one numeric field of the coordinator's status. */
 const the =
   (name: NumberIn<CoordinatorStatus>) =>
   ({ status }: CoordinatorView): number =>

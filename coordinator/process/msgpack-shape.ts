@@ -13,8 +13,8 @@ import { PAYLOAD_ITEMS_MAX } from '../../protocol/limits.ts'
 const DEPTH_MAX = 5
 
 /**
- * The size of a non-array value after its first byte: a fixed number of bytes, or the size of its length
- * prefix.
+ * How many bytes follow the first byte of a msgpack value that is not an array. Either the number is fixed
+ * (`bytes`), or a length prefix of `lengthBytes` bytes gives it.
  */
 type Rest = { readonly bytes: number } | { readonly lengthBytes: number }
 

@@ -20,7 +20,7 @@ import { SECRETS } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 import { StateMachine } from './state-machine.ts'
 
-/** The tree of a stopped coordinator. */
+/** Reads and writes the znodes in the data directory of a coordinator that is not running. */
 export interface StoppedTree {
   /** Returns a znode's data, or null if the znode does not exist or has no data. */
   read(path: string): string | null

@@ -7,7 +7,7 @@ import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
 
-/** One member of the ensemble, as listed in every member's options. */
+/** One coordinator of the ensemble. Every coordinator is started with a list of these. */
 export interface EnsembleMember {
   /**
    * The id ends in the member's number, from 1 to 127: `coordinator-1`. Session ids and connections carry the
@@ -19,7 +19,7 @@ export interface EnsembleMember {
   readonly clientPort: number
 }
 
-/** The settings of a member, wherever it runs. */
+/** The settings of one coordinator, whether it runs in a real process or in the simulator. */
 export interface MemberSettings {
   readonly id: string
   /**
@@ -58,7 +58,10 @@ export interface MemberSettings {
    * most `PACKET_BYTES_MOST`. Default: 1,048,575.
    */
   readonly packetBytesMax?: number
-  /** ZooKeeper's `4lw.commands.whitelist`; `*` is all of them. Default: `srvr`, `isro` and `envi`. */
+  /**
+   * The enabled admin commands, like ZooKeeper's `4lw.commands.whitelist`; `*` is all of them. Default:
+   * `srvr`, `isro` and `envi`.
+   */
   readonly fourLetterWords?: readonly string[]
   /**
    * ZooKeeper's `superDigest`: the `user:digest` of an administrator who bypasses all ACLs. Default: none.
@@ -76,13 +79,18 @@ export interface MemberSettings {
    * znodes. Default: 60,000.
    */
   readonly containerCheckMs?: number
-  /** A `reconfig` is given up if its new members have not caught up within this time. Default: 30,000. */
+  /**
+   * A change of the set of coordinators (`reconfig`) is aborted if the new ones have not caught up within
+   * this time. Default: 30,000.
+   */
   readonly reconfigPatienceMs?: number
   /** A client that does not read its replies for this long is closed. Default: 30,000. */
   readonly slowClientMs?: number
   /** With this many sessions, only `trusted` clients can open more. Default: 200,000. */
   readonly sessionsMax?: number
-  /** Memory that the znodes may take. Beyond it, only the cluster can add to the tree. Default: 512 MiB. */
+  /**
+   * Memory limit for all znodes. Beyond it, only the cluster's own processes may add data. Default: 512 MiB.
+   */
   readonly treeBytesMax?: number
   /**
    * Buffer memory of all client connections together, for incomplete requests and unsent replies. Beyond it,
@@ -109,7 +117,7 @@ export type ListenerSettings = Pick<
 export interface CoordinatorOptions extends MemberSettings {
   readonly members: readonly EnsembleMember[]
   readonly clusterName: string
-  /** Opened by the caller, who also closes it after `stop`. */
+  /** The coordinator's data directory. The caller opens it, and closes it after `stop`. */
   readonly data: DataDirectory
   /**
    * The address to listen on for clients. Default: this member's host and port in `members`. Port 0 picks a
@@ -121,7 +129,7 @@ export interface CoordinatorOptions extends MemberSettings {
   readonly transport?: string
   /** TLS at the client port, and between members over tcp. Default: null, unencrypted. */
   readonly tls?: NodeTls | null
-  /** How both sides authenticate at the peer port. Default: no authentication. */
+  /** How coordinators authenticate to each other. Default: no authentication. */
   readonly proof?: LinkProof
   readonly logger: Logger
   /**

@@ -1,6 +1,6 @@
 /**
- * Batches the messages to each peer. Each peer gets one payload at the end of an iteration, or several if one
- * would be too large.
+ * Batches the messages to other coordinators. At the end of an event loop iteration, each of them gets one
+ * payload, or several if one would be too large.
  */
 
 import type { Transport } from '../../protocol/transport.ts'

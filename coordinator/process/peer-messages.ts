@@ -12,8 +12,8 @@ export type PeerMessage =
    */
   | { readonly type: 'forward'; readonly command: Uint8Array }
   /**
-   * Reports that a `forward` was not proposed. `connection` is the receiver's client connection that sent the
-   * command.
+   * Tells a coordinator that a command that it forwarded was not added to the Raft log. `connection` is the
+   * number of that coordinator's client connection that sent the command.
    */
   | { readonly type: 'rejected'; readonly connection: number }
   /** Tells the leader which sessions were active since the last such message. */
@@ -24,7 +24,7 @@ const CODES = { forward: 100, rejected: 101, heard: 102 } as const
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
-/** One message as a positional array. */
+/** Encodes a message as an array: its type code, then its fields in a fixed order. */
 export function toWireArray(message: PeerMessage): unknown[] {
   switch (message.type) {
     case 'raft':
@@ -38,7 +38,7 @@ export function toWireArray(message: PeerMessage): unknown[] {
   }
 }
 
-/** The messages of one iteration for one peer. */
+/** A batch of messages from one coordinator to another. */
 export interface PeerPayload {
   /**
    * The sender's ensemble id, or empty if it does not know it yet. Payloads from another ensemble must be

@@ -1,4 +1,4 @@
-/** The facts about the process and its machine that the four-letter words report. */
+/** Facts about the process and its machine, for ZooKeeper's admin commands such as `envi` and `conf`. */
 
 import fs from 'node:fs'
 import os from 'node:os'

@@ -24,7 +24,7 @@ import { WaitingMessages } from './waiting-messages.ts'
 
 /** The snapshots on disk. An error from these methods means that the disk cannot be trusted. */
 export interface SnapshotStore {
-  /** The newest snapshot; zeros if there is none. */
+  /** Last index and term of the newest snapshot. Both are 0 if there is no snapshot. */
   readonly newest: SnapshotMeta
   /**
    * Reads a chunk of the snapshot `meta`. If that snapshot no longer exists, reads the first chunk of the
@@ -44,31 +44,36 @@ export interface SnapshotStore {
   finishStaged(meta: SnapshotMeta): Uint8Array
 }
 
-/** Callbacks from the host to its owner. They must not call the host synchronously. */
+/** Callbacks from `RaftHost` to the coordinator that owns it. They must not call `RaftHost` synchronously. */
 export interface RaftUser {
-  /** Queues a message. The owner sends it at the end of the iteration. */
+  /** Queues a message to another coordinator. It is sent at the end of this event loop iteration. */
   send(to: MemberId, message: RaftMessage): void
   commit(entries: readonly LogEntry[]): void
-  /** A leader's snapshot replaces the state. */
+  /** Replaces the state machine's content with a snapshot from the leader. */
   restore(snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void
   /** This member is the leader, and has appended the proposal to its log. */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
   rejected(id: ProposalId, reason: RejectReason): void
-  /** Everything that was committed when this read was asked for has been given to `commit`. */
+  /**
+   * Reports that a linearizable read may now be served. Every entry that was committed when the read was
+   * requested has been passed to `commit`.
+   */
   readReady(id: ReadId): void
   /** No leader has confirmed the read. It may be retried at the next tick. */
   readRefused(id: ReadId): void
   roleChanged(role: RoleName, term: Term, leader: MemberId | null): void
-  /** The host has work for the end of the iteration. */
+  /**
+   * Asks the owner to call `endIteration` at the end of this event loop iteration, because work is pending.
+   */
   touched(): void
-  /** The disk cannot be trusted. The host does nothing more. */
+  /** Reports a disk error. `RaftHost` has stopped, and handles no further events. */
   failed(error: Error): void
 }
 
 interface RaftHostOptions {
   readonly self: MemberId
   readonly voters: readonly MemberId[]
-  /** The configuration stored with the snapshot. */
+  /** The list of coordinators that was stored with the snapshot, or null if there is none. */
   readonly membership: Membership | null
   readonly limits: Partial<RaftLimits>
   readonly hardState: HardState
@@ -88,12 +93,15 @@ export class RaftHost implements RaftOutbox {
   readonly #snapshots: SnapshotStore
   readonly #user: RaftUser
   readonly #messages: WaitingMessages
-  /** Snapshot chunks that followers need. They are read at the end of the iteration. */
+  /** Snapshot chunks that followers need. They are read from disk at the end of this event loop iteration. */
   #snapshotReads: {
     readonly to: MemberId
     readonly part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number }
   }[] = []
-  /** Reads to pass to the core at the end of the iteration. */
+  /**
+   * Requests for linearizable reads. They are passed to Raft together, at the end of this event loop
+   * iteration.
+   */
   #reads: ReadId[] = []
   #stopped = false
 
@@ -136,8 +144,8 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * Requests a linearizable read, which `readReady` or `readRefused` answers. The reads of one iteration are
-   * batched.
+   * Requests a linearizable read, which `readReady` or `readRefused` answers. The reads of one event loop
+   * iteration are batched.
    */
   askRead(id: ReadId): void {
     this.#reads.push(id)
@@ -151,7 +159,10 @@ export class RaftHost implements RaftOutbox {
     this.#user.touched()
   }
 
-  /** Runs the reads and the snapshot reads that were deferred to the end of the iteration. */
+  /**
+   * Runs the work that was deferred to the end of the event loop iteration: linearizable reads, and reading
+   * snapshot chunks for followers.
+   */
   endIteration(): void {
     for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
     for (const { to, part } of this.#snapshotReads.splice(0)) {
@@ -210,8 +221,9 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * Runs a disk operation, and stops the host if it fails. The core may then rely on data that was not
-   * stored. That is safe, because no further write is reported as durable.
+   * Runs a disk operation, and stops Raft if it fails. Raft's state in memory may then assume data that was
+   * not stored. That is safe, because no further write is reported as durable, so that data is never
+   * acknowledged.
    */
   #trying<Result>(access: () => Result | null): Result | null {
     if (this.#stopped) return null

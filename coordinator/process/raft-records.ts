@@ -1,6 +1,6 @@
 /**
- * The records of the coordinator's write-ahead log. Each record is one change of the hard state or of the
- * Raft log. A restart replays them in order.
+ * The records of the coordinator's write-ahead log. Each record is one change of the hard state (Raft's term
+ * and vote) or of the Raft log. A restart replays them in order.
  */
 
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
@@ -33,7 +33,8 @@ export function encodeRecordPayload(record: RaftRecord): Uint8Array {
     case 'entry': {
       const { term, index, command } = record.entry
       if (command === null) return twoNumbers(term, index, EMPTY)
-      // The extra byte tells an empty command from a no-op.
+      // Put a marker byte before the command. Without it, an empty command would look like a no-op entry,
+      // which has no command.
       const rest = new Uint8Array(1 + command.length)
       rest[0] = MARK
       rest.set(command, 1)

@@ -27,7 +27,10 @@ export interface StoredRaft {
   readonly entries: readonly LogEntry[]
 }
 
-/** Where in the write-ahead log a run of entries begins. */
+/**
+ * Maps a range of consecutive Raft entries to the position in the write-ahead log where the first of them is
+ * stored.
+ */
 interface Mark {
   readonly position: number
   readonly first: LogIndex
@@ -39,8 +42,8 @@ export class RaftStorage {
   readonly #where: string
   #hardState: HardState = EMPTY_HARD_STATE
   /**
-   * Runs of entries, in ascending order. The first one above the snapshot tells which part of the write-ahead
-   * log is still needed.
+   * Where each range of Raft entries is stored, in ascending order. The write-ahead log must be kept from the
+   * first range on that the snapshot does not cover.
    */
   #marks: Mark[] = []
   /** Writes that are not reported durable yet. */
@@ -119,7 +122,10 @@ export class RaftStorage {
     return new WalCorruptError(this.#where, position, what)
   }
 
-  /** Writes one record of the core: the hard state, the truncation and the entries, in this order. */
+  /**
+   * Appends one of Raft's writes to the log: first the term and vote, then the truncation, then the new
+   * entries. Each part is optional.
+   */
   persist({ write, hardState, truncateFrom, entries = [] }: PersistRecord): void {
     if (hardState !== undefined) {
       this.#hardState = hardState
@@ -153,9 +159,10 @@ export class RaftStorage {
   }
 
   /**
-   * Schedules the deletion of old records. The hard state is written again, because its last record may be
-   * among them. Nothing is deleted until the new record is durable. By then every earlier truncation is
-   * durable too; otherwise a restart could find truncated entries after the snapshot.
+   * Schedules the deletion of the records that a snapshot covers. The term and vote are written again first,
+   * because their last record may be among those. Nothing is deleted until that new record is durable. By
+   * then every earlier truncation is durable too, so a restart cannot find truncated entries after the
+   * snapshot.
    */
   #dropUpTo({ lastIndex }: SnapshotMeta): void {
     const afterPosition = this.#append({ type: 'hard-state', hardState: this.#hardState })

@@ -16,8 +16,8 @@ type ReconfigStep =
   | { readonly type: 'abandon' }
 
 /**
- * A learner has caught up if it receives, within this time, all entries that the log had at the start of that
- * time.
+ * A learner (a new member that does not vote yet) has caught up if it needs at most this long to reach what
+ * was the end of the log when the measurement began.
  */
 const ROUND_MS = 500
 
@@ -30,9 +30,12 @@ export class Reconfigurer {
   #wanted: string | null = null
   #sinceMs = 0
   #abandoned = false
-  /** The voter that is to be removed next, and the heartbeat round in which that was decided. */
+  /**
+   * The voter that is to be removed next, and the leader's heartbeat round at the time of that decision.
+   * Replies to later rounds prove that the remaining voters are alive.
+   */
   #retires: { readonly id: MemberId; readonly term: number; readonly round: number } | null = null
-  /** The newest configuration whose addresses need no correction. */
+  /** The last Raft configuration in which `#correction` found no port to correct. It is not checked again. */
   #proper: Membership | null = null
   readonly #rounds = new Map<MemberId, { readonly goal: LogIndex; readonly sinceMs: number }>()
 
@@ -64,8 +67,8 @@ export class Reconfigurer {
   }
 
   /**
-   * Corrects old election ports through the log, so that all members report the same addresses, whichever
-   * release they run.
+   * Older releases stored an election port that equals the peer port. This corrects such addresses with a log
+   * entry, so that all coordinators report the same addresses, whichever release they run.
    */
   #correction(current: Membership): ReconfigStep | null {
     if (current === this.#proper) return null
@@ -109,7 +112,7 @@ export class Reconfigurer {
     const voters = raft.voters.filter((id) => id !== out.id)
     const there = voters.filter((id) => id === raft.self || (leader.progress.get(id)?.round ?? 0) > round)
     if (there.length * 2 <= voters.length)
-      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // too few would be alive
+      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // too few replied
     this.#retires = null
     const wanted = goal.find(({ id }) => id === out.id)
     const others = now.filter(({ id }) => id !== out.id)
@@ -131,8 +134,8 @@ const isSteady = ({ commit, memberships }: Raft, { noopIndex, transfer }: Leader
   newestOf(memberships).index <= commit && noopIndex <= commit && transfer === null
 
 /**
- * Adds new members as learners, updates addresses, and drops unwanted learners. The set of voters does not
- * change.
+ * Returns the first step from the members `now` towards `goal`. It adds new members as learners (non-voting
+ * members), updates addresses, and drops unwanted learners. The set of voters does not change.
  */
 function withLearners(now: readonly MemberRow[], goal: readonly MemberRow[]): readonly MemberRow[] {
   const kept = now.filter(({ id, voter }) => voter || goal.some((row) => row.id === id))

@@ -51,7 +51,7 @@ export class SnapshotFiles {
     fs.mkdirSync(directory, { recursive: true })
   }
 
-  /** The newest snapshot; zeros if there is none. */
+  /** Last index and term of the newest snapshot. Both are 0 if there is no snapshot. */
   get newest(): SnapshotMeta {
     return this.#newest
   }
@@ -206,8 +206,8 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   const version = bytes.readUInt32BE(8)
   const payload = bytes.subarray(HEADER_BYTES)
   if (version !== FORMAT) {
-    // If the checksum matches with our own format number, the format number is corrupt and the file is not
-    // from another release.
+    // An unknown format number means either another release or corruption. To tell which, compute the
+    // checksum with our own format number. If it matches, we wrote the file, and the number is corrupt.
     const header = Buffer.from(bytes.subarray(0, HEADER_BYTES))
     header.writeUInt32BE(FORMAT, 8)
     if (

@@ -39,7 +39,10 @@ export class SnapshotTaker {
     this.#copySlice(machine.beginSnapshot(), [])
   }
 
-  /** Copies one slice per iteration, so that a large tree does not block the clients. */
+  /**
+   * Encodes the next part of the snapshot, and then yields to the event loop, so that a large tree does not
+   * block the clients.
+   */
   #copySlice(snapshot: StateSnapshot, parts: Uint8Array[]): void {
     if (this.#stopped) return
     const slice = snapshot.next()

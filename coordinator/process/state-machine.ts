@@ -26,8 +26,8 @@ import { decodeFounding, type Ensemble } from './ensemble.ts'
 import { ensembleRowsOf } from './member-addresses.ts'
 
 /**
- * The command used for entries that are not znode commands: a leader's no-op, the founding entry and
- * configurations.
+ * A command that does nothing. It is applied in place of log entries that are not znode commands: a leader's
+ * no-op, the entry with the ensemble's id, and membership changes.
  */
 const NOTHING: Command = {
   timeWallMs: 0,
@@ -38,13 +38,16 @@ const NOTHING: Command = {
   op: { type: 'noop' },
 }
 
-/** The header before the tree's own bytes. */
+/** The header of a snapshot. The encoded znodes come after it. */
 const HEADER = record('StateHeader', [
   ['format', 'int'],
   ['ensembleId', 'ustring'],
   ['secret', 'buffer'],
 ])
-/** The second format adds the ensemble's members, and the members that a running `reconfig` requests. */
+/**
+ * The format numbers of a snapshot. Format 2 adds the list of coordinators, and the target list of a
+ * membership change (`reconfig`) in progress.
+ */
 const FORMATS = { first: 1, members: 2 } as const
 const MEMBERS = record('Members', [
   ['index', 'long'],
@@ -55,8 +58,8 @@ const MEMBERS = record('Members', [
 export interface StateSnapshot {
   readonly meta: SnapshotMeta
   /**
-   * Returns the next slice, which takes a few milliseconds. Returns null at the end, and `'void'` if the
-   * state was replaced meanwhile.
+   * Returns the next part of the snapshot, which takes a few milliseconds to encode. Returns null at the end.
+   * Returns `'void'` if the snapshot must be discarded, because the state was replaced meanwhile.
    */
   next(): Uint8Array | null | 'void'
 }
@@ -75,7 +78,7 @@ export class StateMachine {
     return this.#tree
   }
 
-  /** The ensemble's id and secret, or `null` until the founding entry has been applied. */
+  /** The ensemble's id and secret, or `null` until the log entry that sets them has been applied. */
   get ensemble(): Ensemble | null {
     return this.#ensemble
   }
@@ -94,7 +97,10 @@ export class StateMachine {
     return { entries: this.#entriesSince, bytes: this.#bytesSince }
   }
 
-  /** Applies one committed entry. Every entry advances the zxid, even if it changes nothing else. */
+  /**
+   * Applies one committed entry. Every entry advances the zxid (ZooKeeper's transaction number), even if it
+   * changes nothing else.
+   */
   apply({ index, term, command: bytes }: LogEntry): {
     readonly command: Command
     readonly result: ApplyResult
@@ -117,7 +123,10 @@ export class StateMachine {
     return { command, result }
   }
 
-  /** Makes this the state of another ensemble. Used on a stopped member after a majority was lost. */
+  /**
+   * Replaces the ensemble's id and secret. This is used on a stopped coordinator, to start a new ensemble
+   * from its data after a majority was lost.
+   */
   refound(ensemble: Ensemble): void {
     this.#ensemble = ensemble
   }

@@ -10,14 +10,14 @@ import { managerStatusSchema } from '../manager-process/status.ts'
 const number = v.number()
 const text = v.string()
 
-/** The part that the member of the ensemble reports. */
+/** The part of a coordinator's status that covers Raft, the znodes and the clients. */
 export type MemberStatus = Parsed<typeof memberStatusSchema>
 const memberStatusSchema = v.object({
   member: text,
   /** The error that has stopped this member, or `null` if it is running. */
   failure: v.nullable(text),
 
-  // Raft.
+  // The state of Raft.
   role: v.picklist(['leader', 'follower', 'candidate', 'pre-candidate', 'learner']),
   term: number,
   leader: v.nullable(text),
@@ -37,7 +37,7 @@ const memberStatusSchema = v.object({
   /** Only at the leader: how far each other member's log is known to reach, and how many entries it lacks. */
   peers: v.array(v.object({ member: text, match: number, lag: number })),
 
-  // The tree.
+  // Numbers about the znodes and sessions.
   sessions: number,
   znodes: number,
   ephemerals: number,
@@ -49,7 +49,7 @@ const memberStatusSchema = v.object({
   watches: number,
   /** Requests that are not answered yet. */
   outstanding: number,
-  /** Packets since the start or `srst`. */
+  /** Packets received since the start, or since ZooKeeper's `srst` command reset the statistics. */
   packetsReceived: number,
   packetsSent: number,
   /** Time from the arrival of a packet to its reply, by operation. */

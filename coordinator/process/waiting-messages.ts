@@ -15,7 +15,7 @@ interface WaitingMessage {
 export class WaitingMessages {
   readonly #send: (to: MemberId, message: RaftMessage) => void
   #durable = NO_WRITE
-  /** Sorted, oldest first. */
+  /** Messages that wait for a disk write, oldest first. */
   #waiting: WaitingMessage[] = []
 
   constructor(send: (to: MemberId, message: RaftMessage) => void) {

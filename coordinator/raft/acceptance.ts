@@ -23,7 +23,8 @@ export function onAppendEntries(raft: Raft, from: MemberId, message: AppendEntri
 
 /** Returns the conflict with the leader's log at `prevIndex`, or `null` if the logs agree there. */
 function conflictOf({ log, commit }: Raft, { prevIndex, prevTerm }: AppendEntries): Conflict | null {
-  // The entries in our snapshot are committed, so the leader has the same entries (LeaderCompleteness).
+  // `prevIndex` lies inside our snapshot, so there is no conflict. A snapshot holds only committed entries,
+  // and every leader has all of those (LeaderCompleteness).
   if (prevIndex < log.base.lastIndex) return null
   const ours = log.termAt(prevIndex)
   if (ours === prevTerm) return null
@@ -47,8 +48,8 @@ function accept(raft: Raft, { prevIndex, entries, commit }: AppendEntries, out: 
 }
 
 /**
- * Counts the entries that are already in our log. A delayed message may repeat only a part of them. It must
- * not truncate later entries that do not conflict with it.
+ * Counts how many of the message's entries are already in our log. These are skipped, not written again.
+ * Otherwise a delayed message with old entries would truncate the newer entries that follow them.
  */
 // Rule: truncates-what-matches
 function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {

@@ -41,7 +41,7 @@ export function isUpToDate(
 
 /** Whether we are the leader, or received a message from the leader within the minimum election timeout. */
 export function hasLiveLeader(raft: Raft): boolean {
-  if (raft.role.type === 'leader') return true // a leader without a majority steps down (check-quorum)
+  if (raft.role.type === 'leader') return true // a leader that loses its majority steps down by itself
   return raft.leader !== null && raft.electionElapsed < raft.limits.electionTicksMin
 }
 
@@ -49,15 +49,15 @@ export function onElectionTick(raft: Raft, out: RaftOutbox): void {
   raft.electionElapsed += 1
   if (raft.electionElapsed < raft.electionTimeout) return
   if (mayStand(raft)) return startPreVote(raft, out)
-  // A learner, or a removed member, cannot become leader. It only waits.
+  // A non-voting member (learner) or a removed member cannot become leader, so it starts no election.
   restartElectionTimer(raft)
   raft.leader = null
 }
 
 /**
- * Whether this member may become a candidate. A member that the newest configuration removes still may, while
- * that configuration is uncommitted. The remaining voters may all have shorter logs, and then only this
- * member can be elected (thesis §4.2.2).
+ * Whether this member may become a candidate. Voters may. So may a member whose removal is in the log but not
+ * committed yet. The remaining voters may all have shorter logs, and then only this member can be elected
+ * (thesis §4.2.2).
  */
 function mayStand(raft: Raft): boolean {
   if (isVoter(raft)) return true
@@ -110,7 +110,8 @@ export function onPreVoteRequest(raft: Raft, from: MemberId, request: PreVoteReq
 }
 
 export function onPreVoteReply(raft: Raft, from: MemberId, reply: PreVoteReply, out: RaftOutbox): void {
-  if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return // stale
+  // Ignore a refusal or a stale reply.
+  if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return
   if (!raft.voters.includes(from)) return
   raft.role.grants.add(from)
   if (raft.role.grants.size >= quorumOf(raft)) startElection(raft, { transfer: false }, out)
@@ -155,7 +156,7 @@ export function onVoteReply(raft: Raft, from: MemberId, reply: VoteReply, out: R
   if (raft.role.grants.size >= quorumOf(raft)) becomeLeader(raft, out)
 }
 
-/** Counts a candidate's own vote. */
+/** Counts a candidate's vote for itself, now that the vote is on disk. */
 export function onVoteDurable(raft: Raft, out: RaftOutbox): void {
   if (raft.role.type !== 'candidate' || !raft.writes.isDurable(raft.role.voteWrite)) return
   if (isVoter(raft)) raft.role.grants.add(raft.self)
@@ -208,7 +209,8 @@ export const stepDown = (raft: Raft, out: RaftOutbox): void => becomeFollower(ra
  * alive (thesis §3.10).
  */
 export function onTimeoutNow(raft: Raft, from: MemberId, out: RaftOutbox): void {
-  // A duplicate that arrives after the transfer was aborted is safe: it only causes an ordinary election.
+  // The leader may have aborted the leadership transfer since it sent this message. Obeying it is still safe,
+  // because it only causes an election.
   if (raft.role.type !== 'follower' || raft.leader !== from || !mayStand(raft)) return
   startElection(raft, { transfer: true }, out)
 }

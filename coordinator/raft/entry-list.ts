@@ -1,11 +1,11 @@
 import type { LogEntry } from './entry.ts'
 import { asLogIndex, type LogIndex, type Term } from './ids.ts'
 
-/** Number of entries that are packed together. */
+/** Number of consecutive log entries whose commands are stored together in one buffer, to save memory. */
 export const PACKED_TOGETHER = 256
 /**
- * A run with more bytes than this is not packed. Its commands take most of its memory, so packing would copy
- * much and save little.
+ * A group of entries with more bytes than this is not packed into one buffer. Packing saves only the overhead
+ * of the objects, which is small beside such large commands.
  */
 const PACKED_BYTES_MAX = PACKED_TOGETHER * 4096
 
@@ -27,10 +27,13 @@ type Run = PackedRun | readonly LogEntry[]
  * An entry that the list has returned is never modified.
  */
 export class EntryList {
-  /** Runs of `PACKED_TOGETHER` entries each. The first `#skipped` entries of the first run are gone. */
+  /**
+   * The older entries, in groups (runs) of `PACKED_TOGETHER`. The first `#skipped` entries of the first run
+   * have been deleted.
+   */
   #runs: Run[] = []
   #skipped = 0
-  /** The entries after the last run. They are too few to fill another run. */
+  /** The newest entries, as plain objects. They are packed once there are `PACKED_TOGETHER` of them. */
   #newest: LogEntry[] = []
   #firstIndex = asLogIndex(0)
 
@@ -83,7 +86,8 @@ export class EntryList {
     const offset = Math.max(0, length) + this.#skipped
     const whole = Math.floor(offset / PACKED_TOGETHER)
     if (whole < this.#runs.length) {
-      // Unpack the run in which the list now ends.
+      // The list now ends inside a packed group of entries. Turn the kept entries of that group back into
+      // objects.
       this.#newest = this.slice(whole * PACKED_TOGETHER - this.#skipped, length)
       this.#runs.length = whole
       if (whole === 0) this.#skipped = 0

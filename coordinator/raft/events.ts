@@ -40,14 +40,14 @@ export type RaftEvent =
   | { readonly type: 'read-index'; readonly id: ReadId }
   /**
    * The state machine has a durable snapshot at this index, so the log before it may be deleted. A stale
-   * index is ignored. The runtime must delete the stored prefix in order with the other writes, and never
-   * while an earlier truncation is pending. Otherwise a restart would find the truncated entries after the
-   * snapshot.
+   * index is ignored. The caller must not delete those entries from disk until every earlier truncation is
+   * durable. Otherwise a restart could find truncated entries after the snapshot.
    */
   | { readonly type: 'compacted'; readonly meta: SnapshotMeta }
   /**
-   * Answers `readSnapshot`. If the snapshot asked for is gone, answer with the first chunk (offset 0) of a
-   * newer one. Not answering is allowed: the leader asks again after `snapshotRetryTicks`.
+   * Delivers the chunk that `readSnapshot` asked for. If that snapshot no longer exists, deliver the first
+   * chunk (offset 0) of a newer one. Not answering is allowed: the leader asks again after
+   * `snapshotRetryTicks`.
    */
   | ({ readonly type: 'snapshot-chunk-read'; readonly to: MemberId } & SnapshotPart)
   /**
@@ -69,7 +69,10 @@ export interface SnapshotPart {
   readonly done: boolean
 }
 
-/** One append to the local log, in this order: the hard state, the truncation, the entries. */
+/**
+ * One write to the local disk. Its parts are stored in this order: the term and vote, the truncation, the new
+ * entries.
+ */
 export interface PersistRecord {
   readonly write: WriteId
   readonly hardState?: HardState
@@ -94,16 +97,16 @@ export type RejectReason =
  */
 export interface RaftOutbox {
   /**
-   * Append to the local log; answered by `durable` with this write id, or a later one. Ids are consecutive
-   * from 1.
+   * Write this record to disk. Once it is there, send Raft a `durable` event with its write id, or with a
+   * later one. Write ids are consecutive from 1.
    */
   persist(record: PersistRecord): void
   /** Send a message, but only after `afterWrite` and all earlier writes are durable. 0 means at once. */
   send(to: MemberId, message: RaftMessage, afterWrite: WriteId): void
   /**
    * Apply newly committed entries, no-ops included. Indexes are consecutive from the snapshot's `lastIndex +
-   * 1`, and each is delivered once per process incarnation. The entries are durable on a majority, but
-   * perhaps not yet on this member.
+   * 1`. Each entry is delivered once, and again only after a restart. The entries are durable on a majority,
+   * but perhaps not yet on this member.
    */
   commit(entries: readonly LogEntry[]): void
   /**
@@ -115,7 +118,8 @@ export interface RaftOutbox {
   /** The proposal was not appended. `leader` is the member to ask instead, if known. */
   rejectProposal(id: ProposalId, leader: MemberId | null, reason: RejectReason): void
   /**
-   * The read may be served: every entry up to `index` has been given to `commit`, and no later one is needed.
+   * The linearizable read `id` may now be served. It must see all entries up to `index`, and those have been
+   * passed to `commit`.
    */
   readReady(id: ReadId, index: LogIndex): void
   /** No leader confirmed the read in time. A read has no effect, so it is safe to retry. */

@@ -9,7 +9,10 @@ export type MemberId = Brand<string, 'MemberId'>
 export type Term = Brand<number, 'Term'>
 /** Position in the replicated log, consecutive from 1. 0 means "before the first". */
 export type LogIndex = Brand<number, 'LogIndex'>
-/** Number of a `persist`: consecutive from 1 within a process incarnation. 0 means "nothing to wait for". */
+/**
+ * Identifies one of Raft's disk writes. The numbers are consecutive, and start at 1 after each restart. 0
+ * means "no write to wait for".
+ */
 export type WriteId = Brand<number, 'WriteId'>
 /** Correlates a proposal with its answer. Never leaves the process. */
 export type ProposalId = Brand<number, 'ProposalId'>

@@ -12,8 +12,8 @@ export interface RaftLimits {
   /** The leader sends something to each follower at least this often. */
   readonly heartbeatTicks: number
   /**
-   * Size of the largest command that may be proposed: the largest packet of a client, with the client's
-   * identities.
+   * Size of the largest command that may be proposed. It must allow for a client's largest packet plus the
+   * client's authenticated identities, which are stored with it.
    */
   readonly commandBytesMax: number
   /** One AppendEntries carries at most this much, or one entry if that alone is larger. */
@@ -34,11 +34,14 @@ export interface RaftLimits {
   readonly retainedEntriesMax: number
   readonly retainedBytesMax: number
   readonly snapshotChunkBytesMax: number
-  /** A chunk unanswered for this long is read and sent again. */
+  /**
+   * If a follower does not answer a snapshot chunk within this many ticks, the leader reads and sends the
+   * chunk again.
+   */
   readonly snapshotRetryTicks: number
   /** Limit on the reads that wait for an answer, on the leader and on each follower. */
   readonly pendingReadsMax: number
-  /** A forwarded read unanswered for this long is refused. */
+  /** A follower refuses a read that waits this many ticks for the leader, or for its log to catch up. */
   readonly readTicksMax: number
 }
 

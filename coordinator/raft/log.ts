@@ -13,7 +13,8 @@ export class RaftLog {
   #base: SnapshotMeta
   #entries = new EntryList()
   /**
-   * Running total of entry bytes, one number per position. Only the difference of two totals is meaningful.
+   * For each entry, the total size of all entries up to it. The size of a range of entries is the difference
+   * of two of these totals.
    */
   #bytesThrough: number[] = []
   #bytesThroughBase = 0
@@ -70,20 +71,26 @@ export class RaftLog {
     return this.#entries.slice(start, end)
   }
 
-  /** Bytes of the entries in (after, upTo], as far as they are held. */
+  /**
+   * Total size of the entries with an index above `after` and at most `upTo`. Only entries that are in memory
+   * count.
+   */
   bytesBetween(after: LogIndex, upTo: LogIndex): number {
     const base = this.#base.lastIndex
     if (upTo <= after || upTo <= base) return 0
     return this.#bytesThroughAt(upTo - base - 1) - this.#bytesThroughAt(Math.max(after, base) - base - 1)
   }
 
-  /** Returns the first index in memory that has the same term as `index`. This is `xIndex` of a conflict. */
+  /**
+   * Returns the first index in memory that has the same term as `index`. A follower reports it after a
+   * conflict (as `xIndex`), so that the leader can skip the whole term.
+   */
   firstOfTermAt(index: LogIndex): LogIndex {
     const term = this.termAt(index)
     return term === null ? NO_INDEX : this.#firstWhere((other) => other >= term)
   }
 
-  /** The last index of a term, or `null` if no entry held has it. */
+  /** Returns the index of the last entry with this term, or `null` if no entry in memory has that term. */
   lastOfTerm(term: Term): LogIndex | null {
     const index = asLogIndex(this.#firstWhere((other) => other > term) - 1)
     return index >= this.#base.lastIndex && this.termAt(index) === term ? index : null
@@ -121,8 +128,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the index up to which `compact` should delete, so that as many entries up to `index` remain as
-   * fit into `room`.
+   * Returns the index up to which `compact` should delete. The newest entries up to `index` are kept for
+   * lagging followers, as many as fit into the limits in `room`.
    */
   retainedFrom(index: LogIndex, room: { readonly entriesMax: number; readonly bytesMax: number }): LogIndex {
     let upTo: number = index

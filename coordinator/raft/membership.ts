@@ -16,7 +16,7 @@ export interface MemberRow {
    * False for a learner: it receives the log, but does not vote or count towards a majority (thesis §4.2.1).
    */
   readonly voter: boolean
-  /** Where to find the member, in the runtime's own format. */
+  /** The member's network address. Raft only stores this text, and does not parse it. */
   readonly address: string
 }
 
@@ -82,8 +82,8 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
 }
 
 /**
- * Number of recent configurations that are kept. A snapshot is sent to a follower together with the
- * configuration at its index, which may be an old one.
+ * Number of recent configurations (lists of members) that are kept. Old ones are needed because a snapshot is
+ * sent to a follower together with the configuration at its index.
  */
 const KEPT = 64
 
@@ -118,7 +118,7 @@ export function membershipAt(history: readonly Membership[], lastIndex: LogIndex
   return at === undefined || at.index === 0 ? null : { ...at, index: asLogIndex(at.index) }
 }
 
-/** Number of voters that two configurations do not share. */
+/** Counts the members that are voters in one of the two configurations but not in the other. */
 export function votersChanged(a: Membership, b: readonly MemberRow[]): number {
   const before = new Set(votersIn(a))
   const after = b.filter(({ voter }) => voter).map(({ id }) => id)

@@ -20,7 +20,10 @@ export interface PreVoteRequest {
 export interface PreVoteReply {
   readonly type: 'pre-vote-reply'
   readonly term: Term
-  /** The term of the request; a candidate that has moved on ignores the reply. */
+  /**
+   * The term of the request that this reply answers. The candidate ignores the reply if its own term has
+   * changed since.
+   */
   readonly forTerm: Term
   readonly granted: boolean
 }
@@ -32,8 +35,8 @@ export interface VoteRequest {
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
   /**
-   * The leader asked for this election, so voters must not refuse because they have a live leader (Raft
-   * thesis §4.2.3).
+   * True if the leader asked for this election, to transfer its leadership. Voters must then not refuse on
+   * the ground that their leader is still alive (Raft thesis §4.2.3).
    */
   readonly transfer: boolean
 }
@@ -92,7 +95,10 @@ export interface AppendReply {
 export interface SnapshotChunk {
   readonly type: 'snapshot-chunk'
   readonly term: Term
-  /** Heartbeat round, as in `append-entries`. */
+  /**
+   * Number of the leader's heartbeat round. The reply echoes it, which proves that the follower still
+   * accepted this leader after the round began.
+   */
   readonly round: number
   /**
    * Serial number of this chunk within the leader's term. The leader accepts only the reply to its latest
@@ -100,7 +106,10 @@ export interface SnapshotChunk {
    */
   readonly serial: number
   readonly meta: SnapshotMeta
-  /** The members of the ensemble at `meta`. Null means the members that the receiver was started with. */
+  /**
+   * The members of the ensemble at the snapshot's last index. Null means the initial members, which the
+   * receiver was given at startup.
+   */
   readonly membership: Membership | null
   readonly offset: number
   readonly bytes: Uint8Array
@@ -112,7 +121,7 @@ export interface SnapshotReply {
   readonly term: Term
   readonly round: number
   readonly serial: number
-  /** `meta.lastIndex` of the chunk. */
+  /** Identifies the snapshot that this reply is about: the index of its last entry. */
   readonly lastIndex: LogIndex
   /** Whether the follower durably holds everything up to `lastIndex`. */
   readonly installed: boolean
@@ -120,13 +129,16 @@ export interface SnapshotReply {
   readonly nextOffset: number
 }
 
-/** A follower asks for an index that its reads must wait for (Raft §8, thesis §6.4). */
+/**
+ * A follower asks the leader for its commit index. The follower can serve linearizable reads once it has
+ * applied the log up to there (Raft §8, thesis §6.4).
+ */
 export interface ReadIndexRequest {
   readonly type: 'read-index-request'
   readonly term: Term
   /**
-   * A random number that identifies this run of the sender's process. After a restart, it keeps an old reply
-   * from being matched with a new batch.
+   * A random number that identifies this run of the sender's process. The reply echoes it, so that after a
+   * restart a reply to an old request is not mistaken for the reply to a new one.
    */
   readonly incarnation: number
   readonly batch: number
@@ -302,8 +314,8 @@ function continuesLog(message: AppendEntries): boolean {
 }
 
 /**
- * A shape whose message type is known only at run time. The casts to it are safe: `SHAPES` was checked per
- * type.
+ * The wire layout of a message whose type is known only at run time. Casts to this type are safe, because the
+ * compiler has checked each entry of `SHAPES` against its own message type.
  */
 interface AnyShape {
   readonly type: RaftMessageType

@@ -6,11 +6,11 @@ import { asLogIndex, NO_INDEX } from './ids.ts'
 
 /** The state of a snapshot that is being sent to a follower, one chunk at a time. */
 export interface SnapshotTransfer {
-  /** The snapshot being sent, or `null` until the runtime has returned its first chunk. */
+  /** The snapshot being sent, or `null` until its first chunk has been read from disk. */
   meta: SnapshotMeta | null
   /** Offset of the chunk that is being read, or is not answered yet. */
   offset: number
-  /** True while the runtime reads the current chunk. False once the chunk has been sent. */
+  /** True while the current chunk is being read from disk. False once the chunk has been sent. */
   reading: boolean
   serial: number
   ticks: number
@@ -31,11 +31,11 @@ export interface Progress {
   match: LogIndex
   /** The next entry to send. Always above `match`. */
   next: LogIndex
-  /** The highest commit index sent. */
+  /** The highest commit index that the leader has sent to this follower. */
   sentCommit: LogIndex
   /** The highest heartbeat round that the follower has answered. */
   round: number
-  /** Whether the follower has replied since the last check-quorum. */
+  /** Whether the follower has replied since the leader last checked that it can reach a majority. */
   heard: boolean
   mode: ReplicationMode
 }
@@ -46,7 +46,7 @@ export function newProgress(last: LogIndex): Progress {
     next: asLogIndex(last + 1),
     sentCommit: NO_INDEX,
     round: 0,
-    heard: true, // so that a new leader passes its first check-quorum
+    heard: true, // so that a new leader does not step down at its first majority check
     mode: { type: 'probing', awaitingReply: false },
   }
 }

@@ -34,8 +34,9 @@ const pendingAt = ({ reads }: Leader): number =>
   reads.waiting.length + (reads.confirming?.requests.length ?? 0)
 
 /**
- * Handles a batch of a follower's reads. A request with an older term is also served: its reads began before
- * now, so the current read index is safe for them.
+ * Runs at the leader: handles a follower's request for the index that its reads must wait for. Even a request
+ * with an older term is served. Its reads began in the past, so the current commit index is new enough for
+ * them.
  */
 export function onReadIndexRequest(
   raft: Raft,
@@ -94,8 +95,8 @@ function answer(raft: Raft, request: ReadRequest, index: LogIndex, out: RaftOutb
 }
 
 /**
- * Refuses the local reads of a leader that steps down. Followers refuse their forwarded reads themselves when
- * they learn of the next leader.
+ * Called when a leader steps down: refuses the pending reads of its own clients. Reads that followers
+ * forwarded need no reply, because each follower refuses them itself when it learns of the next leader.
  */
 export function refuseLeaderReads({ reads }: Leader, out: RaftOutbox): void {
   for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {

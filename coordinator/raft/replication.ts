@@ -101,7 +101,8 @@ function sendAppend(
   const prevTerm = raft.log.termAt(prevIndex) ?? NO_TERM
   const { term, commit } = raft
   progress.sentCommit = commit
-  // Send at once. Our term was durable before we were elected, and our own entries only count when durable.
+  // Send at once, without waiting for our own disk. That is safe: our term was on disk before we were
+  // elected, and our copy of an entry counts towards a majority only once it is on disk.
   out.send(
     to,
     { type: 'append-entries', term, round: leader.round, prevIndex, prevTerm, commit, entries },
@@ -137,9 +138,9 @@ export function onAppendReply(
   const progress = leader.progress.get(from)
   if (progress === undefined) return // it is no longer a member
   const { outcome } = reply
-  // This is the first reply to a newer round, so it is not a delayed one. Yet the follower's log is shorter
-  // than what it has acknowledged. So its disk was replaced, and we must send the entries again. Entries that
-  // were committed with its help stay committed.
+  // Detect a follower whose disk was replaced: its log is shorter than what it has acknowledged. A delayed
+  // reply cannot explain that, because this is the first reply to a newer heartbeat round. So we must send
+  // the entries again. Entries that were committed with its help stay committed.
   if (outcome.type === 'conflict' && reply.round > progress.round && outcome.xLen < progress.match)
     progress.match = outcome.xLen
   heardFrom(progress, reply.round)

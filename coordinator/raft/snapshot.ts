@@ -163,8 +163,9 @@ function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
 }
 
 /**
- * The transfer that a chunk of `meta` belongs to. A transfer ends with its term: another leader's snapshot at
- * the same index holds the same state, but maybe not in the same bytes.
+ * Returns the snapshot transfer in progress that a chunk of `meta` continues, or null. A transfer never
+ * continues in a later term. Another leader's snapshot at the same index holds the same state, but its bytes
+ * may differ.
  */
 function continuing(raft: Raft, meta: SnapshotMeta): IncomingSnapshot | null {
   const { incoming, term } = raft

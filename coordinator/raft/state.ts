@@ -26,11 +26,11 @@ export interface Raft {
   votedFor: MemberId | null
   readonly log: RaftLog
 
-  // Volatile.
+  // The fields from here on are kept only in memory.
   readonly writes: WriteLedger
   /**
-   * First index of an obsolete log on disk, which a snapshot replaced just before a crash. The next write of
-   * an entry deletes that log.
+   * Set if a crash came after a snapshot was stored, but before the log that it replaces was deleted. This is
+   * the first index of that obsolete log. The next write of an entry deletes it from disk.
    */
   staleLogFrom: LogIndex | null
   /** Everything up to here is committed, and was given to the state machine. */
@@ -76,8 +76,8 @@ export interface Leader {
 }
 
 /**
- * A request for a read index: from a client of this member, or from a follower for a batch of its clients'
- * reads.
+ * A request to the leader for the index that a linearizable read must wait for. It comes from a client of the
+ * leader itself, or from a follower, for a batch of its clients' reads.
  */
 export type ReadRequest =
   | { readonly type: 'local'; readonly id: ReadId }
@@ -90,8 +90,9 @@ export type ReadRequest =
 
 interface LeaderReads {
   /**
-   * Reads that wait for the next heartbeat round. They cannot join the round in flight: followers may have
-   * answered it before these reads began, so the reads would not be linearizable.
+   * Reads that wait for the next round of heartbeats, which will confirm that we still lead. They cannot use
+   * the round in flight. Followers may have answered it before these reads began, and another leader may have
+   * been elected since.
    */
   waiting: ReadRequest[]
   confirming: {
@@ -107,7 +108,10 @@ interface ForwardedReads {
   batch: number
   waiting: ReadId[]
   asked: { readonly leader: MemberId; readonly ids: readonly ReadId[]; ticks: number } | null
-  /** Batches that the leader has answered. Each is served once its `index` is committed on this member. */
+  /**
+   * Batches of reads that the leader has confirmed. Each is served once this member has committed the log up
+   * to its `index`.
+   */
   answered: { readonly index: LogIndex; readonly ids: readonly ReadId[]; ticks: number }[]
 }
 
@@ -130,13 +134,13 @@ interface RaftOptions {
   readonly hardState: HardState
   /** The entries as read from disk. Those that the snapshot covers are skipped. */
   readonly entries: readonly LogEntry[]
-  /** Both numbers are 0 if there is no snapshot. */
+  /** Last index and term of the snapshot on disk. Both are 0 if there is no snapshot. */
   readonly snapshot: SnapshotMeta
   readonly rng: Rng
   readonly limits: RaftLimits
 }
 
-/** The hard state of a member that has never run. */
+/** The persistent term and vote of a member that has never run. */
 export const EMPTY_HARD_STATE: HardState = { term: asTerm(0), votedFor: null }
 export const EMPTY_SNAPSHOT: SnapshotMeta = { lastIndex: NO_INDEX, lastTerm: asTerm(0) }
 
@@ -196,7 +200,7 @@ export const followersOf = (raft: Raft): readonly MemberId[] =>
     .filter((id) => id !== raft.self)
 export const isVoter = (raft: Raft): boolean => raft.voters.includes(raft.self)
 
-/** The highest value that a quorum of voters has reached. */
+/** Returns the highest value that a majority of voters has reached. For the values 9, 7 and 4, it is 7. */
 export function reachedByQuorum(raft: Raft, reached: (voter: MemberId) => number): number {
   const values = raft.voters.map(reached).sort((a, b) => b - a)
   return values[quorumOf(raft) - 1] ?? 0
@@ -280,10 +284,13 @@ export interface RaftStatus {
   readonly last: LogIndex
   readonly durable: LogIndex
   readonly commit: LogIndex
-  /** Last entry given to the state machine. In this core that happens in the step that commits. */
+  /**
+   * Index of the last entry given to the state machine. Entries are given to it as soon as they are
+   * committed.
+   */
   readonly applied: LogIndex
   readonly snapshot: SnapshotMeta
-  /** Empty unless this member leads. */
+  /** The replication progress of each other member. Empty unless this member is the leader. */
   readonly peers: readonly {
     readonly member: MemberId
     readonly match: LogIndex

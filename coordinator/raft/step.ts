@@ -100,7 +100,8 @@ function onDurable(raft: Raft, write: WriteId, out: RaftOutbox): void {
 }
 
 function onMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOutbox): void {
-  // A pre-vote asks about a term that may never come, so it changes nobody's term (thesis §9.6).
+  // A pre-vote is a trial election for a term that may never begin. So it does not change our term (thesis
+  // §9.6).
   if (message.type === 'pre-vote-request') return onPreVoteRequest(raft, from, message, out)
   // A pre-vote reply is valid even if the voter's term is far behind ours. A new member learns our term only
   // from the real vote request.
@@ -108,8 +109,8 @@ function onMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOu
     return onPreVoteReply(raft, from, message, out)
   if (message.term < raft.term) return onStaleMessage(raft, from, message, out)
   if (message.term > raft.term) {
-    // While our leader is alive, a candidate must be a member that cannot reach the leader. Ignore its
-    // request, so that it cannot disrupt the ensemble (thesis §4.2.3).
+    // Ignore a vote request while our leader is alive. The candidate must be a member that cannot reach the
+    // leader, and its higher term would needlessly depose that leader (thesis §4.2.3).
     if (message.type === 'vote-request' && !message.transfer && hasLiveLeader(raft)) return
     becomeFollower(raft, message.term, null, out)
   }
@@ -183,7 +184,7 @@ function onStaleMessage(raft: Raft, from: MemberId, message: RaftMessage, out: R
     case 'append-entries':
     case 'snapshot-chunk':
       return deposeStaleLeader(raft, from, message, out)
-    case 'read-index-request': // safe in any term, because its reads began before now
+    case 'read-index-request': // a read can be served whatever term its request has
       return onReadIndexRequest(raft, from, message, out)
     default:
       return // replies from an earlier term, or messages of a finished election
@@ -191,9 +192,11 @@ function onStaleMessage(raft: Raft, from: MemberId, message: RaftMessage, out: R
 }
 
 /**
- * Sends our term to a stale leader, so that it steps down. The reply must not echo the request's round,
- * serial or index. The stale leader may win an election in our term and then receive a duplicate of this
- * reply. It must not mistake that duplicate for a reply to its new rounds.
+ * Sends our term to a stale leader, so that it steps down. The reply must not echo the request's heartbeat
+ * round, chunk serial or index. Otherwise:
+ * 1. The stale leader steps down, and wins an election in our term.
+ * 2. A duplicate of this reply arrives there, and now has the current term.
+ * 3. The leader mistakes it for the reply to a new request.
  */
 function deposeStaleLeader(
   raft: Raft,

@@ -19,8 +19,9 @@ export function onTransferLeadership(raft: Raft, to: MemberId, out: RaftOutbox):
 }
 
 /**
- * Sends `timeout-now` to the target once it has our whole log. This is repeated after each reply, because the
- * message may have been lost.
+ * Continues a leadership transfer. Once the chosen successor has our whole log, sends it `timeout-now`, which
+ * makes it start an election. This is repeated after each of its replies, because the message may have been
+ * lost.
  */
 export function continueTransfer(raft: Raft, leader: Leader, from: MemberId, out: RaftOutbox): void {
   if (leader.transfer?.to !== from || leader.progress.get(from)?.match !== raft.log.last) return

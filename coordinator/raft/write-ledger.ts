@@ -37,8 +37,9 @@ export class WriteLedger {
   }
 
   /**
-   * Records that the log was truncated after `last`. Later indexes are no longer durable. Older pending
-   * writes cannot make them durable either, because other entries will replace them.
+   * Records that the entries after index `last` were deleted, so they no longer count as durable. Pending
+   * writes of those entries must not count either when they finish, because other entries will take their
+   * indexes.
    */
   truncated(last: LogIndex): void {
     this.#durableLast = asLogIndex(Math.min(this.#durableLast, last))

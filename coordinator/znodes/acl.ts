@@ -11,8 +11,8 @@ export const OPEN_ACL: readonly Acl[] = [{ perms: PERMS.all, id: { scheme: 'worl
 export const READ_ONLY_ACL: readonly Acl[] = [{ perms: PERMS.read, id: { scheme: 'world', id: 'anyone' } }]
 
 /**
- * The valid form of an id in each scheme. `auth` is not listed, because it is replaced by other identities
- * and never stored. `sasl` is not supported.
+ * For each authentication scheme, a function that checks the syntax of an id. The scheme `auth` is not
+ * listed, because it stands for the client's own identities and is replaced by them. `sasl` is not supported.
  */
 const ID_FORMS: Readonly<Record<string, (id: string) => boolean>> = {
   world: (id) => id === 'anyone',
@@ -45,8 +45,8 @@ export function aclToStore(acl: readonly Acl[], identities: Identities | null): 
 }
 
 /**
- * Removes duplicates from an ACL that is already validated. Nearly every znode has the open ACL, so they all
- * share one object.
+ * Removes duplicates from an ACL that is already validated. Nearly every znode has the ACL that allows
+ * everybody everything, so one shared object is returned for it, to save memory.
  */
 export function storedAcl(acl: readonly Acl[]): readonly Acl[] {
   const kept = new Map<string, Acl>()

@@ -15,21 +15,24 @@ import { applyMulti, applyOp, endSession, setAcl } from './writes.ts'
 export interface ApplyResult {
   readonly zxid: number
   /**
-   * `ignored-duplicate`: the owner's command with this order number was already applied. `ignored-gap`: an
-   * earlier command of the owner was lost before it reached the leader. The client gets no reply in either
-   * case.
+   * Each connection numbers its commands, and they are applied only in that order. `ignored-duplicate`: the
+   * command with this number was already applied. `ignored-gap`: an earlier command of the connection was
+   * lost before it reached the leader. The client gets no reply in either case.
    */
   readonly status: 'applied' | 'ignored-duplicate' | 'ignored-gap'
   readonly err: ZkErrorCode
   /** The response to a client's request that succeeded. */
   readonly response: Response | null
-  /** The session that a create-session or resume-session gave to its owner; 0n for all other commands. */
+  /**
+   * The id of the session that a create-session or resume-session command has opened; 0n for all other
+   * commands.
+   */
   readonly opened: bigint
   /** The changes, in the order in which watches must fire. */
   readonly changes: readonly Change[]
   /** Sessions that ended. */
   readonly closed: readonly bigint[]
-  /** Absent if the entry neither starts nor ends a `reconfig`. */
+  /** Set if the entry starts or ends a `reconfig` (a change of the set of coordinators). */
   readonly reconfig?: ReconfigProgress
 }
 
@@ -46,8 +49,8 @@ export function apply(tree: ZnodeTree, zxid: number, command: Command): ApplyRes
   invariant('ZxidMonotone', zxid > tree.zxid, () => `entry ${zxid} after ${tree.zxid}`)
   const effects = applyCommand(tree, zxid, command)
   tree.zxid = zxid
-  // The fields are written one by one: a literal with a spread takes several times the memory, and there is
-  // one result for each entry.
+  // List the fields one by one, instead of using `...`. An object built with a spread takes several times the
+  // memory, and one result is created for every log entry.
   const { status = 'applied', err = 0, response = null, opened = 0n, changes = [], closed = [] } = effects
   const result: ApplyResult = { zxid, status, err, response, opened, changes, closed }
   return effects.reconfig === undefined ? result : { ...result, reconfig: effects.reconfig }
@@ -128,9 +131,9 @@ function createSession(
 }
 
 /**
- * Builds a session id. The top byte is the member's number, from 1, so that the id is never 0. Then come 40
- * bits of the time and 16 bits of the zxid. The zxid alone is not enough: an ensemble restored from an old
- * backup reuses zxids, and two clients would then share a session.
+ * Builds a session id. The top byte is the coordinator's number, from 1, so that the id is never 0. Then come
+ * 40 bits of the time and 16 bits of the zxid (the log index). The zxid alone is not enough: coordinators
+ * that were restored from an old backup reuse zxids, and two clients would then share a session.
  */
 export const sessionIdOf = (from: {
   readonly member: number

@@ -17,7 +17,10 @@ import type { Owner } from './tree.ts'
 
 /** The content of a log entry: one change to the tree or to its sessions. */
 export interface Command {
-  /** Set by the leader when it proposes (`stampTime`): ctime and mtime of what the command touches. */
+  /**
+   * Wall clock time, which the leader sets when it proposes the command (`stampTime`). It becomes the
+   * creation or modification time of the znodes that the command writes.
+   */
   readonly timeWallMs: number
   /** The session that the command belongs to; 0n for create-session and noop. */
   readonly session: bigint
@@ -27,14 +30,15 @@ export interface Command {
    */
   readonly owner: Owner | null
   /**
-   * Position among the writes of this owner: 1, 2, ... A command that is not the next one is ignored, so that
-   * a member may forward a command again if it is unsure. 0 for create-session, resume-session and commands
-   * without an owner.
+   * The number of this write among the writes of its connection: 1, 2, ... A command that is not the next in
+   * this order is ignored. So a coordinator can safely forward a command twice. 0 for create-session,
+   * resume-session and commands without a connection.
    */
   readonly order: number
   /**
-   * The connection's identities when the request arrived. ACLs are checked against them. If `null`, ACLs are
-   * not checked: the command is not a client's request, or the entry has a format without identities.
+   * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
+   * If `null`, ACLs are not checked: the command is not a client's request, or the entry has an old format
+   * without identities.
    */
   readonly identities: Identities | null
   readonly op: CommandOp
@@ -43,7 +47,10 @@ export interface Command {
 export type CommandOp =
   | WriteRequest
   | ({ readonly type: 'create-session' } & RecordOf<typeof TIMEOUT>)
-  /** Moves the session to `owner`, with a newly negotiated timeout. The listener has checked the password. */
+  /**
+   * Moves an existing session to the connection `owner`, with a newly negotiated timeout. The session's
+   * password was checked before this command was created.
+   */
   | ({ readonly type: 'resume-session' } & RecordOf<typeof TIMEOUT>)
   | { readonly type: 'expire-session' }
   /**
@@ -51,7 +58,10 @@ export type CommandOp =
    * applied.
    */
   | ({ readonly type: 'reap' } & RecordOf<typeof PATH_RECORD>)
-  /** The leader aborts the running `reconfig`, because too few of the requested members are reachable. */
+  /**
+   * The leader aborts the running change of the set of coordinators, because too few of the requested ones
+   * are reachable.
+   */
   | { readonly type: 'abandon-reconfig' }
   | { readonly type: 'noop' }
 
@@ -87,13 +97,15 @@ const COMMAND_OPS: { readonly [N in CommandOp['type']]: { readonly code: number;
 const names = Object.keys(COMMAND_OPS) as CommandOp['type'][]
 const byCode = new Map(names.map((name) => [COMMAND_OPS[name].code, name]))
 
-/** Entries of the first format have no identities. */
+/**
+ * The format numbers of an encoded command. Format 1 does not store the client's authenticated identities.
+ */
 const FORMATS = { anonymous: 1, identified: 2 } as const
 const HEADER = record('CommandHeader', [
   ['format', 'int'],
   ['timeWallMs', 'long'],
   ['session', 'id'],
-  ['member', 'int'], // 0: no owner
+  ['member', 'int'], // the coordinator of the client's connection, or 0 if there is no client
   ['connection', 'long'],
   ['order', 'long'],
   ['code', 'int'],

@@ -19,9 +19,10 @@ export interface EnsembleRow {
 }
 
 /**
- * Returns the election port that we display for a member. It must differ from the peer port: ZooKeeper's own
- * clients reject a row with equal ports, and Curator then finds no members. The offset of 1000 is that of
- * ZooKeeper's usual ports, 2888 and 3888.
+ * Returns the election port to show for a coordinator in `/zookeeper/config`; we do not listen on it. It must
+ * differ from the peer port, because ZooKeeper's own clients reject a line with equal ports. The client
+ * library Curator then finds no coordinators. The offset of 1000 is that of ZooKeeper's usual ports, 2888 and
+ * 3888.
  */
 export const electionPortBeside = (peerPort: number): number =>
   peerPort + 1000 < 65_536 ? peerPort + 1000 : peerPort - 1000
@@ -33,8 +34,8 @@ const ROW = new RegExp(
 const NUMBER_MAX = 127
 
 /**
- * Parses a row, or returns null if it is invalid. The default role is participant. The default client host is
- * 0.0.0.0.
+ * Parses one `server.N=...` line of `/zookeeper/config`, or returns null if it is invalid. The default role
+ * is participant. The default client host is 0.0.0.0.
  */
 export function rowOf(text: string): EnsembleRow | null {
   const [, number, host, peer, election, role, clientHost = '0.0.0.0', client] = ROW.exec(text.trim()) ?? []
@@ -87,7 +88,10 @@ export function configOf(text: string): EnsembleConfig | null {
 
 const partsOf = (text: string): string[] => text.split(/[,\n]/).filter((part) => part.trim() !== '')
 
-/** Whether every part of the text has the syntax of a row. The ranges of the numbers are not checked. */
+/**
+ * Whether the text is a list of `server.N=...` entries with valid syntax. The ranges of the numbers are not
+ * checked.
+ */
 export const hasFormOfRows = (text: string): boolean => partsOf(text).every((part) => ROW.test(part.trim()))
 
 /**

@@ -1,8 +1,9 @@
 import type { Id } from '../../protocol/zookeeper/records.ts'
 
 /**
- * The identities of a connection, as `scheme:id` entries. They are kept as one string, because they are
- * stored with every write in the log, and are parsed only if an ACL is not open to everyone.
+ * Who a connection is authenticated as: a list of `scheme:id` entries, such as `ip:10.0.0.1`. The list is
+ * kept as one string, because it is stored in the log with every write. It is parsed only if an ACL is not
+ * open to everyone.
  */
 export type Identities = string & { readonly brand: 'Identities' }
 
@@ -27,7 +28,7 @@ export function withIdentity(identities: Identities, { scheme, id }: Id): Identi
   return entries.includes(entry) ? identities : identitiesFrom([...entries, entry].join(SEPARATOR))
 }
 
-/** Reads the identities of a log entry. */
+/** Casts the text that is stored in a log entry to `Identities`, without checking it. */
 export const identitiesFrom = (text: string): Identities => text as Identities
 
 /** Parses the identities, in the order in which they were added. */
@@ -46,6 +47,9 @@ export const showsOneOf = (identities: Identities, wanted: readonly Id[]): boole
 const entriesOf = (identities: Identities): string[] =>
   identities === NOBODY ? [] : identities.split(SEPARATOR)
 
-/** The part of an identity that other clients may see. For a digest identity this is only the user name. */
+/**
+ * Returns the part of an identity that may be shown to clients. A digest identity is `user:passwordHash`, so
+ * only its user name is returned.
+ */
 export const userOf = ({ scheme, id }: Id): string =>
   scheme === 'digest' ? id.slice(0, (id.indexOf(':') + 1 || id.length + 1) - 1) : id

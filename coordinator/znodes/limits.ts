@@ -22,6 +22,6 @@ export const LIMITS = {
    * With this many unanswered requests, the connection is closed, because pausing its socket did not help.
    */
   pendingRequestsMax: 16_000,
-  /** Number of containers and TTL znodes that one check may delete. */
+  /** Maximum number of expired container and TTL znodes that the leader deletes in one periodic check. */
   reapedPerCheckMax: 1_000,
 } as const

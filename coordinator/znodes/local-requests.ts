@@ -25,13 +25,15 @@ export interface Answer {
 export const failure = (err: ZkErrorCode, thenClose = false): Answer => ({ err, response: null, thenClose })
 export const success = (response: Response): Answer => ({ err: 0, response, thenClose: false })
 
-/** The state that a locally answered request uses. */
+/** The state needed to answer a request on this coordinator alone, without the leader. */
 interface LocalContext {
   readonly tree: ZnodeTree
   readonly watches: WatchTable
   readonly connection: number
   readonly session: bigint
-  /** The identities of the connection when the request came. */
+  /**
+   * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
+   */
   readonly identities: Identities
   readonly notify: (notification: WatchNotification) => void
 }
@@ -78,7 +80,8 @@ export function serveLocally(
     case 'whoAmI':
       return { thenClose: false, ...whoAmI(identities) }
     case 'sasl':
-      return failure(ZK_ERRORS.AuthFailed) // unsupported; with an empty token clients would retry for ever
+      // SASL is not supported. An empty token would make clients retry for ever.
+      return failure(ZK_ERRORS.AuthFailed)
     case 'auth':
       return failure(ZK_ERRORS.AuthFailed, true) // never reached: the listener handles auth
     default:

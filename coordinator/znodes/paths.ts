@@ -18,12 +18,13 @@ const LIMITS_END = `/${LIMITS_NAME}`
 const STATS_END = `/${STATS_NAME}`
 
 /**
- * For a `zookeeper_limits` znode, returns the path of the subtree that it limits. Otherwise returns `null`.
- * The root cannot have limits.
+ * Returns the subtree that a quota's `zookeeper_limits` znode limits: `/app` for
+ * `/zookeeper/quota/app/zookeeper_limits`. Returns `null` for any other path. The root cannot have limits.
  */
 export const governedPathOf = (path: string): string | null => quotaOwner(path, LIMITS_END)
 /**
- * For a `zookeeper_stats` znode, returns the path of the subtree that it counts. Otherwise returns `null`.
+ * Returns the subtree whose usage a quota's `zookeeper_stats` znode counts: `/app` for
+ * `/zookeeper/quota/app/zookeeper_stats`. Returns `null` for any other path.
  */
 export const statedPathOf = (path: string): string | null => quotaOwner(path, STATS_END)
 
@@ -66,7 +67,8 @@ export function isValidPath(path: string): boolean {
   return true
 }
 
-// Java checks each UTF-16 unit: it refuses surrogates, and with them all characters beyond the basic plane.
+// Whether ZooKeeper forbids this UTF-16 code unit in a path. It forbids surrogates, and so all characters
+// above U+FFFF, such as emoji.
 function isForbidden(unit: number): boolean {
   return (
     unit <= 0x1f ||

@@ -9,8 +9,8 @@ import type { ZnodeTree } from './tree.ts'
 /** An input of the request queue. `connection` numbers always increase, also across restarts. */
 export type QueueEvent =
   /**
-   * A ConnectRequest. The listener has negotiated the timeout and checked the password of a session to
-   * resume.
+   * A client's first packet (ConnectRequest), which opens or resumes a session. The listener has already
+   * negotiated the timeout and checked the password of a session to resume.
    */
   | {
       readonly type: 'connect'
@@ -51,7 +51,10 @@ export type QueueEvent =
     }
   /** An entry was applied to the tree just now; nothing else has been applied since. */
   | { readonly type: 'applied'; readonly command: Command; readonly result: ApplyResult }
-  /** All entries that were committed when `askReadIndex(token)` was called have been applied here. */
+  /**
+   * Answers `askReadIndex(token)`: this coordinator has now applied all entries that were committed at the
+   * time of that call.
+   */
   | { readonly type: 'read-index-reached'; readonly token: number }
   | { readonly type: 'connection-lost'; readonly connection: number }
   /**
@@ -66,13 +69,16 @@ export type QueueEvent =
 export interface QueueOutbox {
   /** Send a command to the leader, which sets its time and proposes it. The command may be lost. */
   forward(command: Command): void
-  /** Ask the leader for a read index. The answer is `read-index-reached`. */
+  /**
+   * Ask the leader how far the log is committed, for a client's `sync`. The event `read-index-reached`
+   * follows once this coordinator has applied that much.
+   */
   askReadIndex(token: number): void
-  /** Answer the ConnectRequest. */
+  /** Tell the client that its session is open, with this id and timeout. */
   connected(connection: number, session: bigint, timeoutMs: number): void
   /**
-   * Answer the ConnectRequest: there is no such session (timeout 0, session 0, password of zeros). `close`
-   * follows.
+   * Tell the client that the session that it wants to resume does not exist. ZooKeeper's reply for that has
+   * timeout 0, session 0 and a password of zeros. `close` follows.
    */
   refused(connection: number): void
   /** Answer a request. `response` is null where `err` is not 0. */
@@ -82,6 +88,9 @@ export interface QueueOutbox {
   pause(connection: number): void
   /** Read the connection's socket again. */
   resume(connection: number): void
-  /** Close the connection once everything before is sent. No `connection-lost` is needed afterwards. */
+  /**
+   * Close the connection after its queued replies are sent. The caller need not report this close with a
+   * `connection-lost` event.
+   */
   close(connection: number): void
 }

@@ -44,12 +44,15 @@ export function countInQuota(edit: Edit, path: string, change: Usage): void {
 }
 
 /**
- * For a limits or stats znode, returns the subtree whose usage must be counted from scratch when that znode
- * is created.
+ * Creating a quota's `zookeeper_limits` or `zookeeper_stats` znode makes us count the usage of its subtree
+ * from scratch. Returns that subtree's path, or null if `path` is neither kind of znode.
  */
 const countedFrom = (path: string): string | null => governedPathOf(path) ?? statedPathOf(path)
 
-/** The nearest path at or above this one that has limits. */
+/**
+ * Returns the path whose quota applies to this znode: the nearest one at or above it that has limits. Returns
+ * null if there is none.
+ */
 function governingPath(tree: ZnodeTree, path: string): string | null {
   if (tree.governed.size === 0) return null
   for (let at = path; at !== ROOT; at = parentOf(at)) {

@@ -41,8 +41,8 @@ export function read(tree: ZnodeTree, request: ReadRequest, identities: Identiti
 }
 
 /**
- * Answers or refuses each read on its own. Reads that would make the answer too long are refused. No watch is
- * set.
+ * Answers a `multiRead`: several reads in one request. Each read succeeds or fails on its own. Reads that
+ * would make the reply too long are refused. No watch is set.
  */
 export function readMulti(
   tree: ZnodeTree,

@@ -5,7 +5,10 @@
 import { removeNode } from './transaction.ts'
 import type { Edit, Znode, ZnodeTree } from './tree.ts'
 
-/** A container that never had a child is deleted after this time. */
+/**
+ * A container znode is normally deleted after its last child. One that never had a child is deleted after
+ * this time.
+ */
 export const UNUSED_CONTAINER_MS = 5 * 60_000
 
 /**
@@ -24,7 +27,7 @@ export function isOverdue(node: Znode, nowWallMs: number): boolean {
   }
 }
 
-/** Paths of overdue nodes, at most `countMax`. */
+/** Returns the paths of expired container and TTL znodes, at most `countMax` of them. */
 export function overduePaths(tree: ZnodeTree, nowWallMs: number, countMax: number): readonly string[] {
   const paths: string[] = []
   for (const path of tree.mortal) {

@@ -1,7 +1,7 @@
 /**
- * The replicated state of a `reconfig`: the members that it requests, and `/zookeeper/config`, which mirrors
- * the committed configuration. The leader moves from the current members to the requested ones, one member at
- * a time.
+ * ZooKeeper's `reconfig` request changes the set of coordinators. This file keeps its replicated state: the
+ * requested members, and the znode `/zookeeper/config`, which shows the committed members. The leader moves
+ * from the current members to the requested ones, one member at a time.
  */
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import { PERMS, type RequestOf, type Response } from '../../protocol/zookeeper/ops.ts'
@@ -21,7 +21,7 @@ import { nextVersion } from './writes.ts'
 
 export const CONFIG_PATH = '/zookeeper/config'
 
-/** How a log entry affects a `reconfig`. */
+/** How a log entry affects a `reconfig` (a change of the set of coordinators). */
 export type ReconfigProgress =
   /** The `reconfig` has started. Its client is answered when it ends. */
   | { readonly type: 'begun' }
@@ -56,8 +56,8 @@ export function beginReconfig(
   const mayAsk = node !== undefined && isAllowed(node.acl, PERMS.write, identities)
   const current = currentConfig(tree)
   if (current === null) return { err: mayAsk ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
-  // Check in ZooKeeper's order, with the ACL last. kazoo's test suite sends a wrong version and malformed
-  // rows without authenticating, and expects those errors.
+  // Run the checks in ZooKeeper's order, with the ACL last. The tests of kazoo (a Python client) depend on
+  // it: they send invalid requests without authenticating, and expect the validation errors.
   if (request.currentConfigId !== -1 && request.currentConfigId !== current.version)
     return { err: ZK_ERRORS.BadVersion }
   const rows = wantedRows(current.rows, {
@@ -81,7 +81,10 @@ export function configResponse(tree: ZnodeTree): Response | null {
   return node === undefined ? null : { type: 'reconfig', data: node.data, stat: statOf(node) }
 }
 
-/** Applies a committed configuration of the log. */
+/**
+ * Applies a committed change of the Raft members: updates `/zookeeper/config`, and ends the running
+ * `reconfig` if its requested members have been reached.
+ */
 export function applyConfiguration(
   tree: ZnodeTree,
   { rows, zxid }: { readonly rows: readonly EnsembleRow[]; readonly zxid: number },

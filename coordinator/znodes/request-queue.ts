@@ -36,13 +36,21 @@ interface Pending {
   /** The request, or `null` if the listener has rejected the packet. */
   readonly request: Request | null
   readonly bytes: number
-  /** The identities of the connection when the request came. */
+  /**
+   * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
+   */
   readonly identities: Identities
   /** For a write: the command that was forwarded to the leader. */
   command: Command | null
-  /** True for a `reconfig` that has begun. It is answered when it ends. */
+  /**
+   * True for a `reconfig` request (a change of the set of coordinators) that has begun. The client is
+   * answered only when the change ends.
+   */
   underWay: boolean
-  /** For a sync: the token of its read index request, or 0 before that request is made. */
+  /**
+   * For a `sync` request: the number that matches it with its `read-index-reached` event. 0 until the leader
+   * has been asked.
+   */
   token: number
   /** Set as soon as the answer is known. It is sent only after the answers to earlier requests. */
   answer: Answer | null
@@ -57,16 +65,19 @@ interface Connection {
   opening: Command | null
   session: bigint
   identities: Identities
-  /** Order number of the last write forwarded. */
+  /** Sequence number of this connection's last write that was forwarded to the leader. */
   order: number
-  /** Syncs that are not answered yet. */
+  /** Number of this connection's `sync` requests that are not answered yet. */
   syncs: number
   readonly pending: Pending[]
   pendingBytes: number
   paused: boolean
   /** True once the connection's closeSession is applied. Only earlier requests are still answered. */
   ending: boolean
-  /** The newest zxid that the client has seen in this session. */
+  /**
+   * The newest zxid (log index of a change) that the client has seen in this session. No reply may show an
+   * older state.
+   */
   zxid: number
 }
 
@@ -79,7 +90,7 @@ export class RequestQueue {
   readonly #bySession = new Map<bigint, Connection>()
   readonly #syncs = new Map<number, Connection>()
   #lastToken = 0
-  /** All changes up to this zxid have fired their watches. */
+  /** The watches have fired for all changes up to this zxid (log index). */
   #firedZxid: number
   #touched = new Set<bigint>()
 
@@ -299,7 +310,10 @@ export class RequestQueue {
     }
   }
 
-  /** Answers the client that waits for a `reconfig`. Only one is under way in the whole ensemble. */
+  /**
+   * Answers the client that requested a `reconfig` (a change of the set of coordinators), which has now
+   * ended. Only one can run at a time, so there is at most one such client.
+   */
   #onReconfigured(err: ZkErrorCode): void {
     const response = err === 0 ? configResponse(this.#tree) : null
     for (const connection of [...this.#connections.values()]) {
@@ -312,7 +326,8 @@ export class RequestQueue {
   }
 
   /**
-   * Closes our old connection of a session that has moved to another connection, on this or another member.
+   * Called when a client has resumed its session on a new connection, here or at another coordinator. Closes
+   * the session's old connection, if it is one of ours.
    */
   #leaveTo(opener: Connection | undefined, session: bigint): void {
     const connection = this.#bySession.get(session)
@@ -327,8 +342,9 @@ export class RequestQueue {
     }
     if (result.status === 'ignored-duplicate') return
     if (result.status === 'ignored-gap') {
-      // Resend only when the last forwarded command comes back. Until then, a command in flight may still
-      // fill the gap.
+      // This command was ignored, because an earlier one is missing from the log. Resend the pending commands
+      // only if this was the last one that we forwarded. Until then, a command in flight may still fill the
+      // gap.
       if (command.order === connection.order) this.#forwardAgain(connection)
       return
     }
@@ -353,11 +369,12 @@ export class RequestQueue {
   }
 
   /**
-   * Completes a ConnectRequest when its command is applied. That entry is later in the log than anything the
-   * client can have seen on other members (ZxidMonotone). If the client has still seen a higher zxid, the
-   * ensemble was restored from an old backup, and the client's session has expired.
+   * Completes the opening of a session, when its command is applied. That entry is newer than anything that
+   * the client can have seen at other coordinators, so the client never sees time go backwards
+   * (ZxidMonotone). There is one exception: the coordinators were restored from an old backup. The client's
+   * last zxid is then too high, and its session counts as expired.
    *
-   * Departs: a ZooKeeper member that is behind the client disconnects it at once. After a restore, such a
+   * Departs: a ZooKeeper server that is behind the client disconnects it at once. After a restore, such a
    * client would retry for ever.
    */
   #onOpened(connection: Connection, timeoutMs: number, result: ApplyResult): void {
@@ -400,7 +417,10 @@ export class RequestQueue {
     this.#pauseOrResume(connection)
   }
 
-  /** Forwards the writes that no longer have an unanswered sync before them. */
+  /**
+   * Forwards to the leader the writes that were held back behind a `sync` request, now that the `sync` is
+   * answered.
+   */
   #startHeld(connection: Connection): void {
     if (!this.#connections.has(connection.id)) return
     const unanswered = connection.pending.findIndex(({ token, answer }) => token !== 0 && answer === null)

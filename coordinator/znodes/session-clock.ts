@@ -17,7 +17,10 @@ interface Deadline {
 export class SessionClock {
   readonly #sessions = new Map<bigint, Deadline>()
 
-  /** Gives every session a full timeout. A new leader does not know when the sessions were last active. */
+  /**
+   * Restarts the timeout of every session. A new leader calls this, because it does not know when the
+   * sessions were last active.
+   */
   restartAll(sessions: Iterable<{ readonly id: bigint; readonly timeoutMs: number }>, nowMs: number): void {
     this.#sessions.clear()
     for (const { id, timeoutMs } of sessions) this.#sessions.set(id, { timeoutMs, heardMs: nowMs })

@@ -10,7 +10,10 @@ import { CONFIG_PATH } from './reconfig.ts'
 import { writeTreeHead, writeTreeNode } from './snapshot.ts'
 import { nodeAt, type Znode, type ZnodeTree } from './tree.ts'
 
-/** A slice ends after this many znodes or bytes, which take a few milliseconds. */
+/**
+ * A snapshot is encoded in slices, so that it does not block the event loop. A slice ends after this many
+ * znodes or `SLICE_BYTES` bytes, which takes a few milliseconds.
+ */
 const SLICE_NODES = 1_000
 const SLICE_BYTES = 512 * 1024
 
@@ -24,7 +27,8 @@ export class SnapshotWalk {
   readonly #paths: readonly string[]
   readonly #nodes: readonly Znode[]
   /**
-   * Copies of znodes from before they changed. A shallow copy is enough, because children are not written.
+   * For each znode that has changed since the snapshot began, a copy of its earlier state. A shallow copy is
+   * enough, because a snapshot does not store a znode's set of children.
    */
   readonly #kept = new Map<Znode, Znode>()
   #next = 0
@@ -57,7 +61,7 @@ export class SnapshotWalk {
   /** Copies the znodes that this command may change. Call it before the command is applied. */
   keep({ op, session }: Command): void {
     switch (op.type) {
-      case 'noop': // a leader's first entry, or a configuration
+      case 'noop': // may stand for a membership change, which rewrites `/zookeeper/config`
         return this.#keepNode(CONFIG_PATH)
       case 'create-session':
       case 'resume-session':
@@ -76,7 +80,10 @@ export class SnapshotWalk {
     }
   }
 
-  /** Copies the znode, its parent, and the stats znodes of the quotas that count it. */
+  /**
+   * Saves the old state of every znode that a write to `path` can change: the znode itself, its parent, and
+   * the usage counters of the quotas above it.
+   */
   #keepAround(path: string): void {
     this.#keepNode(path)
     this.#keepNode(parentOf(path))

@@ -13,8 +13,8 @@ import { storedAcl } from './acl.ts'
 import { FIXED_PATHS, isValidPath, parentOf, ROOT } from './paths.ts'
 import { attach, bareTree, indexNode, type Lifetime, newZnode, type Znode, type ZnodeTree } from './tree.ts'
 
-const MAGIC = 0x43544e5a // CTNZ
-/** The first format has no containers and no TTLs. */
+const MAGIC = 0x43544e5a // "CTNZ" in ASCII
+/** The format numbers of an encoded tree. Format 1 cannot store container znodes or TTL znodes. */
 const FORMATS = { first: 1, lifetimes: 2 } as const
 
 const CONNECTION = record('Connection', [
@@ -134,7 +134,10 @@ function restoredLifetime(stored: number): { lifetime: Lifetime; ttlMs: number }
   return stored === CONTAINER ? { lifetime: 'container', ttlMs: 0 } : { lifetime: 'ttl', ttlMs: stored }
 }
 
-/** The fixed znodes start with empty data. Snapshots of older releases store null for them instead. */
+/**
+ * Built-in znodes such as `/zookeeper` start with empty data, but snapshots of older releases store null for
+ * them. This returns the data to use in place of a stored null.
+ */
 const emptyOf = ({ path, dataVersion }: { path: string; dataVersion: number }): Uint8Array | null =>
   dataVersion === 0 && FIXED_PATHS.includes(path) ? new Uint8Array(0) : null
 

@@ -4,7 +4,7 @@ import { parentOf } from './paths.ts'
 import { countInQuota } from './quota.ts'
 import { attach, detach, type Edit, nodeAt, type Session, type Znode } from './tree.ts'
 
-/** An edit that a client asks for. */
+/** The changes that one client request makes to the tree, together with who requested them. */
 export interface Transaction extends Edit {
   readonly session: Session
   /** The client's identities, or `null` to skip ACL checks. */

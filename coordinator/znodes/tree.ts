@@ -15,7 +15,7 @@ export interface Znode {
   acl: readonly Acl[]
   czxid: number
   mzxid: number
-  /** zxid of the last create or delete of a child. */
+  /** The zxid (log index) of the last entry that created or deleted a child of this znode. */
   pzxid: number
   ctimeWallMs: number
   mtimeWallMs: number
@@ -24,8 +24,8 @@ export interface Znode {
   /** The session that owns this ephemeral znode, or 0n if the znode is not ephemeral. */
   ephemeralOwner: bigint
   /**
-   * Number of children ever created. It names sequential children and, with `children`, gives cversion.
-   * Signed 32-bit.
+   * Number of children ever created, as a signed 32-bit number. It is the suffix of the next sequential
+   * child. ZooKeeper's `cversion` is also computed from it (see `statOf`).
    */
   createCount: number
   readonly lifetime: Lifetime
@@ -53,11 +53,14 @@ export interface Session {
   readonly id: bigint
   timeoutMs: number
   owner: Owner
-  /** Order number of the last request applied from `owner`; a new owner begins at 0. */
+  /**
+   * Sequence number of the last write that was applied from the session's current connection (`owner`). It
+   * restarts at 0 when the session moves to a new connection.
+   */
   order: number
   /**
-   * For each member, the newest connection that has owned the session. An older connection cannot resume the
-   * session.
+   * For each coordinator, the number of its newest connection that has held this session. An older connection
+   * cannot resume the session.
    */
   readonly newestConnection: Map<number, number>
   readonly ephemerals: Set<string>
@@ -79,7 +82,10 @@ export interface ZnodeTree {
   readonly governed: Set<string>
   /** Bytes of all paths and data. */
   dataBytes: number
-  /** The members that the running `reconfig` requests, or null if none is running. */
+  /**
+   * The list of coordinators that the running membership change (`reconfig`) aims for, or null if no change
+   * is running.
+   */
   reconfig: string | null
 }
 
@@ -113,14 +119,18 @@ export const bareTree = (zxid: number): ZnodeTree => ({
   reconfig: null,
 })
 
-/** An empty tree: the four fixed nodes, with zxids, times and versions 0. */
+/**
+ * Creates a tree with only the four built-in znodes, such as `/` and `/zookeeper`. Their zxids, times and
+ * versions are 0.
+ */
 export function newTree(): ZnodeTree {
   const tree = bareTree(0)
   for (const path of FIXED_PATHS) {
     const acl = path === '/zookeeper/config' ? READ_ONLY_ACL : OPEN_ACL
     const node = newZnode({ acl, data: new Uint8Array(0) })
     indexNode(tree, path, node)
-    // The fixed nodes are not counted in createCount, as in ZooKeeper: a fresh root shows cversion -1.
+    // As in ZooKeeper, the built-in znodes are not counted in their parent's `createCount`. So the root of a
+    // new tree shows a `cversion` of -1.
     if (path !== ROOT) hang(tree, path, node)
   }
   return tree
@@ -152,7 +162,7 @@ export function newZnode(fields: Partial<Omit<Znode, 'children' | 'parent' | 'de
 export const nodeAt = (tree: ZnodeTree, path: string): Znode | undefined =>
   tree.nodes.get(path === '' ? ROOT : path)
 
-/** The Stat that clients see. */
+/** Returns a znode's metadata (versions, times, sizes) as ZooKeeper's `Stat` record, which clients see. */
 export function statOf(node: Znode): Stat {
   return {
     czxid: node.czxid,

@@ -41,7 +41,10 @@ const WATCH_BYTES = 300
 const { standard, persistent, recursive } = WATCH_MODES
 const ANY_MODE = standard | persistent | recursive
 
-/** For each watcher type of removeWatches and checkWatches: the tables and modes that it refers to. */
+/**
+ * The requests removeWatches and checkWatches name a type of watcher. This maps each type to the watch tables
+ * (data, child) and the watch modes that it covers.
+ */
 const TABLES_OF_TYPE: Readonly<
   Record<WatcherType, readonly { readonly kind: WatchKind; readonly modes: number }[]>
 > = {
@@ -87,7 +90,10 @@ export class WatchTable {
     return this.#tables.data.countOf(connection) + this.#tables.child.countOf(connection)
   }
 
-  /** The connection whose watches take most memory, if those of all connections together take too much. */
+  /**
+   * If all watches together exceed their memory limit, returns the connection whose watches take the most
+   * memory. Otherwise returns null.
+   */
   greediest(): number | null {
     const { data, child } = this.#tables
     if (this.count * WATCH_BYTES + data.bytes + child.bytes <= this.#memoryMax) return null
@@ -150,7 +156,7 @@ export class WatchTable {
     return new Set([...this.#tables.data.pathsOf(connection), ...this.#tables.child.pathsOf(connection)])
   }
 
-  /** How many connections watch how many paths. */
+  /** Returns the number of connections that have a watch, and the number of watched paths. */
   breadth(): { readonly connections: number; readonly paths: number } {
     const { data, child } = this.#tables
     return {

@@ -3,7 +3,8 @@ import type { RequestOf } from '../../protocol/zookeeper/ops.ts'
 import { type Identities, identitiesIn, SUPER, withIdentity } from '../znodes/identities.ts'
 
 /**
- * Maximum number of identities of one connection. All of them are stored in the log with each of its writes.
+ * Maximum number of identities (logins) that one connection may have. The limit is needed because all of them
+ * are stored in the log with each of its writes.
  */
 const IDENTITIES_MAX = 32
 const ID_BYTES_MAX = 1024

@@ -43,7 +43,7 @@ export interface ClientSocket {
 /** The parts of its process that a connection needs. */
 export interface ListenerPorts {
   readonly timers: Timers
-  /** Calls `run` after all input of this iteration has been handled. */
+  /** Calls `run` at the end of this event loop iteration, after all input that has arrived is handled. */
   atIterationEnd(run: () => void): void
 }
 
@@ -52,7 +52,10 @@ export interface ListenerPorts {
  * owner.
  */
 export interface ConnectionEvents {
-  /** A four-letter command has arrived. `argument` holds the bytes that follow it. */
+  /**
+   * One of ZooKeeper's four-letter admin commands, such as `stat`, has arrived. `argument` holds the bytes
+   * that follow it.
+   */
   word(connection: ClientConnection, word: string, argument: Uint8Array): void
   /**
    * A packet has arrived, given without its length prefix.
@@ -64,7 +67,7 @@ export interface ConnectionEvents {
   closed(connection: ClientConnection): void
 }
 
-/** The part of a connection's ConnectRequest that the listener keeps. */
+/** What the listener remembers from a connection's handshake (ZooKeeper's ConnectRequest). */
 interface Greeting {
   /** The connection's number within the coordinator. */
   readonly number: number
@@ -95,7 +98,10 @@ export class ClientConnection {
   readonly #splitter: FrameSplitter
   readonly #held: HeldBytes
   #head: Uint8Array | null = new Uint8Array(0)
-  /** Packets that wait because of a pause. They come from one read of the socket at most. */
+  /**
+   * Packets that were received but are not handled yet, because the connection is paused. They are at most
+   * the result of one read of the socket.
+   */
   #packets: Uint8Array[] = []
   #taking = false
   /** Whether the connection has more packets, but has yielded to other connections. */
@@ -110,11 +116,11 @@ export class ClientConnection {
 
   constructor(options: {
     readonly socket: ClientSocket
-    /** Identities that are known before the client sends anything. */
+    /** Identities that the client has without logging in, such as the one from its TLS certificate. */
     readonly shown: readonly Id[]
     readonly ports: ListenerPorts
     readonly events: ConnectionEvents
-    /** Longest packet of the client. */
+    /** Maximum size of a packet from the client. */
     readonly packetBytesMax: number
     /** Tracks the buffer memory of all connections together. */
     readonly held: HeldBytes
@@ -150,7 +156,7 @@ export class ClientConnection {
     return this.#outputBytes + this.#writtenBytes > OUTPUT_BYTES_MAX
   }
 
-  /** Time at which the pending output last made progress, or `null` if no output is pending. */
+  /** Since when the client has accepted none of our unsent bytes, or `null` if there are no unsent bytes. */
   get stuckSinceMs(): number | null {
     return this.#writtenBytes > 0 ? this.#progressMs : null
   }
@@ -173,7 +179,10 @@ export class ClientConnection {
     return this.#splitter.heldBytes + this.#outputBytes + this.#writtenBytes
   }
 
-  /** Closes the connection in a later iteration, because the caller may be in the middle of its work. */
+  /**
+   * Closes the connection, but only in a later event loop iteration, because the caller may still be using
+   * it.
+   */
   giveUp(reason: string): void {
     this.#ports.atIterationEnd(() => {
       if (!this.#ended) this.#events.malformed(this, reason)
@@ -251,7 +260,10 @@ export class ClientConnection {
     this.#socket.pause()
   }
 
-  /** Resumes handling requests in a later iteration, because the queue has room again. */
+  /**
+   * Resumes handling requests, because the request queue has room again. The handling starts in a later event
+   * loop iteration.
+   */
   resume(): void {
     this.#pausedByQueue = false
     this.#ports.atIterationEnd(() => this.#goOn())
@@ -266,7 +278,7 @@ export class ClientConnection {
     }
   }
 
-  /** Sends a packet together with all others of this iteration. */
+  /** Queues a packet. All packets of one event loop iteration are sent together, by `flush`. */
   send(packet: Uint8Array): void {
     if (this.#ended) return
     this.#output.push(packet)
@@ -274,13 +286,14 @@ export class ClientConnection {
   }
 
   /**
-   * Sends the packets of this iteration.
+   * Sends the queued packets.
    *
-   * With TLS, the last packet gets its own TLS record. Some clients (kazoo) only poll the socket, and miss a
-   * packet that OpenSSL has buffered from the same record as the previous packet. ZooKeeper therefore writes
-   * one record per packet. A separate last record is enough: it keeps the socket readable until the client
-   * has read all other packets. At most two writes are in flight, because Node.js would merge a third with
-   * the second.
+   * With TLS, the last packet gets its own TLS record. The reason is that some clients (kazoo) wait until the
+   * socket is readable before each packet. If two packets share a record, OpenSSL has already buffered the
+   * second one, and such a client misses it. ZooKeeper therefore writes one record per packet. A separate
+   * last record is enough: it keeps the socket readable until the client has read all other packets.
+   *
+   * At most two writes are in flight, because Node.js would merge a third with the second.
    */
   flush(): void {
     const isSecure = this.#socket.encrypted === true

@@ -11,9 +11,15 @@ import type { ClientConnection } from './client-connection.ts'
 
 /** Total number of slots for clients from outside the cluster. One network may use half of them. */
 const UNAUTHENTICATED_MAX = 10_000
-/** Maximum number of connections on trial. Beyond it, the oldest one is closed. */
+/**
+ * Maximum number of connections on trial: those that found no free slot, and may stay only if they
+ * authenticate as a process of the cluster. Beyond it, the oldest one is closed.
+ */
 const TRIALS_MAX = 1000
-/** Maximum number of packets from a connection on trial: its ConnectRequest and several auth requests. */
+/**
+ * Maximum number of packets from a connection that found no free slot and has not yet authenticated as a
+ * process of the cluster. It allows for the handshake and several auth requests.
+ */
 const TRIAL_PACKETS_MAX = 8
 const TRIAL_PACKET_BYTES_MAX = 4096
 
@@ -22,7 +28,10 @@ export class ConnectionSlots {
   readonly #perAddress = new Map<string, number>()
   readonly #networks = new AddressCounts(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)
   readonly #holders = new Set<ClientConnection>()
-  /** Connections on trial, with their packets. */
+  /**
+   * Connections that found no free slot and must still authenticate as a process of the cluster, each with
+   * its buffered packets.
+   */
   readonly #trials = new Map<ClientConnection, Uint8Array[]>()
 
   /** @param perAddressMax - slots per client address; 0 means no limit. */
@@ -54,8 +63,8 @@ export class ConnectionSlots {
   }
 
   /**
-   * Buffers a packet of a connection on trial. Returns all its packets so far, or null if they exceed the
-   * limits.
+   * Buffers a packet of a connection that has no slot and must still authenticate. Returns all its packets so
+   * far, or null if they exceed the limits.
    */
   heard(connection: ClientConnection, packet: Uint8Array): readonly Uint8Array[] | null {
     const packets = this.#trials.get(connection) ?? []

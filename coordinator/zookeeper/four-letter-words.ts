@@ -17,8 +17,8 @@ import {
 } from './word-forms.ts'
 
 /**
- * The state that four-letter words can change: the listener's counters, and the trace mask, which is stored
- * but not used.
+ * The state that ZooKeeper's admin commands can change: the listener's counters, and the trace mask.
+ * ZooKeeper uses that mask to choose what to log; we only store it.
  */
 export interface WordEffects {
   resetServer(): void
@@ -30,12 +30,15 @@ type Answer = (view: ServerView, effects: WordEffects, argument: Uint8Array) => 
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 const VERSION_LINE = `Zookeeper version: ${VERSION}\n`
-/** Size of the trace mask that follows `stmk`. */
+/** Size of the argument of the admin command `stmk` (set trace mask). */
 const MASK_BYTES = 8
-/** ZooKeeper's default: requests, server packets, sessions, warnings. */
+/**
+ * ZooKeeper's default trace mask, whose bits choose what it logs: requests, server packets, sessions and
+ * warnings.
+ */
 export const TRACE_MASK = 306n
 
-/** Four-letter words that are answered even without a leader. */
+/** The admin commands (four-letter words) that are answered even while there is no leader. */
 const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
@@ -78,20 +81,21 @@ const SILENT = new Set(['hash', 'lead', 'wcpp'])
 
 export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ...Object.keys(WHILE_SERVING)]
 /**
- * The four-letter words that are enabled by default. ZooKeeper enables only `srvr`. We add `isro`, with which
- * clients look for a leader, and `envi`, with which kazoo reads the version.
+ * The admin commands (four-letter words) that are enabled by default. ZooKeeper enables only `srvr`. We add
+ * `isro`, with which clients look for a server that has a leader, and `envi`, with which the Python client
+ * kazoo reads the version.
  */
 export const DEFAULT_WORDS: readonly string[] = ['srvr', 'isro', 'envi']
 
 export const isFourLetterWord = (word: string): boolean =>
   FOUR_LETTER_WORDS.includes(word) || SILENT.has(word)
 
-/** Number of argument bytes that follow a four-letter word. */
+/** Number of argument bytes that follow an admin command (four-letter word). Only `stmk` has an argument. */
 export const argumentBytes = (word: string): number => (word === 'stmk' ? MASK_BYTES : 0)
 
 /**
- * Returns the answer to a four-letter word.
- * @param allowed - the enabled words; `*` means all.
+ * Returns the answer to one of ZooKeeper's four-letter admin commands, such as `stat`.
+ * @param allowed - the enabled commands; `*` means all.
  */
 export function answerTo(
   word: string,

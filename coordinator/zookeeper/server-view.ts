@@ -1,12 +1,12 @@
-/** The data for the answers to four-letter words. */
+/** The data from which ZooKeeper's admin commands (four-letter words such as `stat`) are answered. */
 import type { Session } from '../znodes/tree.ts'
 import type { WatchTable } from '../znodes/watches.ts'
 import type { ConnectionTraffic, ListenerTraffic } from './traffic.ts'
 
-/** Names and values, as `conf` and `envi` list them. */
+/** A list of names and values, as the admin commands `conf` and `envi` print it. */
 export type Pairs = readonly (readonly [name: string, value: string | number])[]
 
-/** The facts that the coordinator knows about itself. */
+/** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
 export interface ServerFacts {
   readonly serving: boolean
   readonly mode: 'leader' | 'follower' | 'standalone'
@@ -26,7 +26,7 @@ export interface ServerFacts {
   readonly followers: { readonly count: number; readonly synced: number } | null
 }
 
-/** The facts that only the process knows. */
+/** Settings, environment and disk usage of the coordinator's process, for ZooKeeper's admin commands. */
 export interface ProcessFacts {
   configuration(): Pairs
   environment(): Pairs

@@ -50,15 +50,21 @@ export interface ListenerServices {
   isFull(): boolean
   sessionCount(): number
   /**
-   * A number that no connection of this coordinator has had, not even before a restart; `null` if there is
-   * none.
+   * Returns the number for a new connection. This coordinator has never used it, not even before a restart.
+   * Returns `null` if a disk error prevents reserving one.
    */
   nextConnection(): number | null
   passwordOf(session: bigint): Uint8Array
   isPasswordOf(session: bigint, password: Uint8Array | null): boolean
-  /** The data for four-letter words that the listener does not have itself. */
+  /**
+   * Returns the coordinator's state for ZooKeeper's admin commands, such as `stat`. The listener adds its
+   * connections and traffic counters.
+   */
   view(): Omit<ServerView, 'connections' | 'traffic'>
-  /** Announces that the listener has output for the end of this iteration. */
+  /**
+   * Asks the coordinator to call `flush` at the end of this event loop iteration, because the listener has
+   * output to send.
+   */
   touched(): void
 }
 
@@ -71,7 +77,7 @@ export interface ListenerLimits {
   readonly maxClientConnections: number
   /** Longest packet (`jute.maxbuffer`). */
   readonly packetBytesMax: number
-  /** The enabled four-letter words; `*` means all. */
+  /** The enabled admin commands of ZooKeeper, such as `srvr`; `*` means all. */
   readonly fourLetterWords: readonly string[]
   readonly slowClientMs: number
   /**
@@ -98,7 +104,10 @@ interface ListenerOptions {
 
 /** Time for a new connection to send its ConnectRequest. */
 const GREETING_MS = 10_000
-/** Time for a connection without a slot to authenticate as a process of the cluster. */
+/**
+ * A connection that exceeds the connection limits has this long to authenticate as a process of the cluster.
+ * Otherwise it is closed.
+ */
 const TRIAL_MS = 2_000
 /** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
@@ -110,13 +119,13 @@ export class ZookeeperListener {
   readonly #services: ListenerServices
   /** All connections. */
   readonly #sockets = new Set<ClientConnection>()
-  /** Connections with a ConnectRequest, by their number in the request queue. */
+  /** Connections that have sent their handshake (ConnectRequest), by connection number. */
   readonly #connections = new Map<number, ClientConnection>()
   /** Closed connections that still have unsent bytes, and the deadline at which each is destroyed. */
   readonly #closing = new Map<ClientConnection, number>()
   readonly #slots: ConnectionSlots
   readonly #held: HeldBytes
-  /** Connections with output of this iteration. */
+  /** Connections with output that is to be sent at the end of this event loop iteration. */
   readonly #dirty = new Set<ClientConnection>()
   readonly #sweeper: Timer
   readonly traffic = new ListenerTraffic()
@@ -181,7 +190,10 @@ export class ZookeeperListener {
     return this.#isTrusted(identities) ? withIdentity(identities, SUPER) : identities
   }
 
-  /** Marks a connection as belonging to the cluster, and frees its slot. */
+  /**
+   * Marks a connection as coming from a process of the cluster, so that it no longer counts towards the
+   * connection limits.
+   */
   #admit(connection: ClientConnection): void {
     connection.isTrusted = true
     this.#slots.free(connection)
@@ -222,8 +234,9 @@ export class ZookeeperListener {
   }
 
   /**
-   * Handles a packet of a connection that got no slot. Its packets are buffered until it authenticates as a
-   * process of the cluster. Our own clients do so right after the ConnectRequest.
+   * Handles a packet of a connection that exceeds the connection limits. Its packets are only buffered until
+   * it authenticates as a process of the cluster, because those are exempt from the limits. Our own clients
+   * authenticate right after the handshake.
    */
   #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
     const packets = this.#slots.heard(connection, packet)
@@ -232,7 +245,8 @@ export class ZookeeperListener {
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return connection.destroy()
     const identities = authenticated(NOBODY, decoded.request, this.#options.limits.superDigest)
-    if (identities === null || !this.#isTrusted(identities)) return // it may send another identity
+    // Keep waiting: the client may log in again with another identity.
+    if (identities === null || !this.#isTrusted(identities)) return
     this.#admit(connection)
     for (const held of packets) this.#onPacket(connection, held)
   }
@@ -271,9 +285,10 @@ export class ZookeeperListener {
   }
 
   /**
-   * Whether this request is allowed when the tree has reached its memory limit. A tree that is too large for
-   * one coordinator is too large for all, and they could not even restart. Only the cluster itself may still
-   * add data: the chains depend on its znodes, which need little memory.
+   * Whether this request is allowed when the znodes have reached their memory limit. The limit matters
+   * because every coordinator holds all znodes: too many would crash all coordinators, and again at each
+   * restart. Only the cluster's own processes may still add data, because the chains depend on their few
+   * small znodes.
    */
   #mayGrow({ isTrusted }: ClientConnection, request: Request): boolean {
     const ops = request.type === 'multi' ? request.ops : [request]
@@ -374,8 +389,8 @@ export class ZookeeperListener {
   }
 
   /**
-   * Returns the connection for a reply, or null if it is closed or has too many unsent replies. In that case
-   * the reply is not even encoded.
+   * Returns the connection to send a reply on. Returns null if it is closed or has too many unsent replies,
+   * so that the caller does not waste time encoding the reply.
    */
   #taker(number: number): ClientConnection | null {
     const connection = this.#connections.get(number)
@@ -416,7 +431,7 @@ export class ZookeeperListener {
     this.#connections.get(number)?.destroy()
   }
 
-  /** Sends the output at the end of an iteration. */
+  /** Sends the queued output of all connections. It is called at the end of an event loop iteration. */
   flush(): void {
     for (const connection of this.#dirty) {
       if (connection.isOverfull) this.#giveUp(connection, 'its output is full: it does not read')

@@ -4,7 +4,10 @@
 import type { OpName } from '../../protocol/zookeeper/ops.ts'
 import { Latency, LatencyHistogram } from '../../runtime/latency.ts'
 
-/** ZooKeeper's abbreviations of operations, for the field `lop` (last operation) of `cons`. */
+/**
+ * ZooKeeper's abbreviations of operation names. The admin command `cons` shows one as each connection's last
+ * operation (`lop`).
+ */
 const SHORT_NAMES: Partial<Record<OpName, string>> = {
   create: 'CREA',
   create2: 'CREA',
@@ -48,7 +51,7 @@ interface Waiting {
 export class ConnectionTraffic {
   received = 0
   sent = 0
-  /** `NA` before the first request. */
+  /** The abbreviated name of the connection's last operation, or `NA` before its first request. */
   lastOperation = 'NA'
   lastXid = -1
   lastZxid = 0
@@ -88,7 +91,7 @@ export class ConnectionTraffic {
   #take(xid: number): Waiting | null {
     const next = this.#waiting[this.#answered]
     if (next?.xid !== xid) {
-      // An authentication may be answered before earlier requests.
+      // Search by request id (`xid`), because an auth request may be answered before earlier requests.
       const position = this.#waiting.findIndex((one, n) => n >= this.#answered && one.xid === xid)
       return position < 0 ? null : (this.#waiting.splice(position, 1)[0] ?? null)
     }

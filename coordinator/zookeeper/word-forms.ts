@@ -1,4 +1,7 @@
-/** The answers to four-letter words in ZooKeeper's format, which clients and monitors parse. */
+/**
+ * Formats the answers to ZooKeeper's admin commands (four-letter words such as `stat`). Clients and
+ * monitoring tools parse them, so the format is ZooKeeper's.
+ */
 import type { ConnectionView, Pairs, ServerView } from './server-view.ts'
 
 /** Clients match this line with a regular expression, so keep its format. */
@@ -40,7 +43,7 @@ export function serverLines(view: ServerView): string {
   ].join('\n')
 }
 
-/** The start of a connection's line, which `stat` and `cons` have in common. */
+/** Formats the short description of a connection that the admin commands `stat` and `cons` both print. */
 function briefly({ remote, isReading, traffic }: ConnectionView): string {
   const { outstanding: queued, received, sent } = traffic
   return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
@@ -116,7 +119,10 @@ export function monitorLines(view: ServerView): string {
   return lines.map(([name, value]) => `zk_${name}\t${value}\n`).join('')
 }
 
-/** The sessions of the ensemble, their ephemerals, and the connections of this coordinator. */
+/**
+ * Answers the admin command `dump`: lists all sessions, their ephemeral znodes, and this coordinator's
+ * connections.
+ */
 export function dump({ sessions, connections }: ServerView): string {
   const owners = sessions.filter(({ ephemerals }) => ephemerals.size > 0)
   const connected = connections.filter(({ session }) => session !== 0n)

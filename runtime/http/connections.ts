@@ -23,7 +23,10 @@ export class HttpConnections {
    */
   readonly #open = new Map<string, Connection>()
 
-  /** @param max - the total number of connections. One network may use half of them. */
+  /**
+   * @param max - the total number of connections. The clients of one IPv4 address or IPv6 subnet may use half
+   * of them.
+   */
   constructor(max: number) {
     this.#max = max
   }
@@ -46,8 +49,9 @@ export class HttpConnections {
     const crowd = isFull ? all : neighbours
     const silent = crowd.filter(([, { asks }]) => asks === 0)
     const mute = silent.filter(([, { hasAsked }]) => !hasAsked)
-    // If most connections have never sent a request, close one of those. If only a few have not, spare them:
-    // their first requests are probably in flight.
+    // Choose a connection to close. If most connections have never sent a request, close one of those. If
+    // only a few have not, prefer another idle connection, because their first requests are probably in
+    // flight.
     const [victim] = mute.length > crowd.length / 2 ? mute : [...silent].sort(byAsked)
     if (victim === undefined) return false
     this.#open.delete(victim[0])
@@ -76,6 +80,9 @@ export class HttpConnections {
   }
 }
 
-/** Sorts connections that have sent a request first, and otherwise keeps the order. */
+/**
+ * A comparator that puts connections that have sent a request before those that never have. Otherwise it
+ * keeps the order.
+ */
 const byAsked = ([, one]: [string, Connection], [, other]: [string, Connection]): number =>
   Number(other.hasAsked) - Number(one.hasAsked)

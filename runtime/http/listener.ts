@@ -38,9 +38,12 @@ interface HttpListenerOptions {
   readonly unhealthy: () => string | null
   /** The answer to `/readyz`: null if the process is ready, otherwise what it waits for. */
   readonly unready: () => string | null
-  /** `/metrics` for Prometheus. Loaded at the first request, because it needs 5 MB of memory. */
+  /**
+   * Returns the page for `/metrics` (Prometheus). Its code is loaded only at the first request, because it
+   * needs 5 MB of memory.
+   */
   readonly metrics: () => Promise<MetricsPage>
-  /** Further paths, for GET only. If there are users, only admins may read them. */
+  /** Handlers of further paths, for GET only. If the cluster requires logins, only admins may read them. */
   readonly routes?: Readonly<Record<string, Route>>
   /** Checks logins (HTTP Basic) for all paths except /healthz and /readyz. Default: no login is needed. */
   readonly logins?: Pick<Logins, 'check'> | null

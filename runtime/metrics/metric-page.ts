@@ -5,7 +5,7 @@ import { packageVersion } from '../package-version.ts'
 
 type Labels = Readonly<Record<string, string>>
 
-/** One number with its labels. */
+/** One value of a Prometheus metric, with its labels, such as `[{ chain: 'c0' }, 42]`. */
 export type Row = readonly [Labels, number]
 
 /** Reads a metric's values: rows with labels, a single number, or null if it has no value. */
@@ -80,7 +80,8 @@ export class MetricPage<View> {
 
   text(): Promise<string> {
     if (!this.#asked) {
-      // The default metrics measure the event loop, which costs time. Start them with the first request.
+      // The library's default metrics sample the event loop all the time, which costs CPU time. So start them
+      // only when `/metrics` is first requested.
       this.#asked = true
       collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: LOOP_SAMPLE_MS })
     }
@@ -104,7 +105,10 @@ export class MetricPage<View> {
 /** All label names that any metric uses. The library rejects undeclared labels. */
 const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation']
 
-/** A histogram with counts that were collected elsewhere. */
+/**
+ * A Prometheus histogram that does not count samples itself. It prints the counts of our own latency
+ * histograms, which are put into `rows`.
+ */
 class CollectedHistogram extends Histogram {
   rows: readonly (readonly [Labels, Latencies])[] = []
   readonly #name: string

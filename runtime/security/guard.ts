@@ -1,6 +1,6 @@
 /**
- * The access rules of one process. Without a secret, everybody may do everything. With one, every client that
- * is not a process of the cluster has to be a user.
+ * The access rules of one process. If the cluster has no secret, everybody may do everything. If it has one,
+ * every client that is not a process of the cluster must log in as a user.
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { Certificates } from '../../transport/certificates.ts'
@@ -24,7 +24,7 @@ interface GuardOptions {
 }
 
 export interface Guard {
-  /** Login and access list for this process's sessions with the coordinators. */
+  /** The login that this process uses at the coordinators, and the ACL for the znodes that it creates. */
   readonly tree: TreeAccess
   /** Checks logins with passwords. Null if passwords are not used. */
   readonly logins: Logins | null

@@ -1,4 +1,7 @@
-/** Authentication between the processes of a cluster that has a secret, on native and peer connections. */
+/**
+ * Authentication between the processes of a cluster that has a secret. It covers the connections of our own
+ * protocol, to data servers and between coordinators.
+ */
 import { pbkdf2Sync } from 'node:crypto'
 import { MEMBER } from '../../protocol/access.ts'
 import { ITERATIONS_MIN, recordOf, type UserDirectory } from '../../protocol/scram.ts'
@@ -35,7 +38,8 @@ export const memberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'>): Cre
  */
 export function linkProof(secret: LinkSecret, users: UserDirectory | null): LinkProof {
   const credentials = memberCredentials(secret)
-  // A secret of 256 bits cannot be guessed, so the salt may be known, and few iterations are enough.
+  // A random salt and many PBKDF2 iterations protect weak passwords. This password is a 256-bit key that
+  // cannot be guessed, so a fixed salt and few iterations are enough.
   const [salt, iterations] = [MEMBER_SALT, ITERATIONS_MIN]
   const salted = pbkdf2Sync(credentials.password, salt, iterations, KEY_BYTES, 'sha256')
   const member = { ...recordOf(NODE_SCRAM, { salted, salt, iterations }), principal: MEMBER }
@@ -47,7 +51,10 @@ export function linkProof(secret: LinkSecret, users: UserDirectory | null): Link
   return { credentials, gate: { users: directory, unknownUsersKey: secret.unknownUsersKey } }
 }
 
-/** Logs a warning if the links run over nats, because the broker then controls access. */
+/**
+ * Logs a warning if the processes communicate through a NATS message broker. The cluster's secret does not
+ * protect those links; only the broker's own access control does.
+ */
 export function noteBroker(transport: string, logger: Logger): void {
   if (transport !== 'tcp')
     logger.warn(

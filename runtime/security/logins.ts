@@ -16,13 +16,13 @@ import { isPasswordOf, NOBODYS_RECORD } from './passwords.ts'
 /** Time from a login to its refusal. It is the same for a name that does not exist. */
 const REFUSAL_MS = 1_000
 /**
- * Maximum number of pending logins per network. A password that was already verified is accepted at once, and
- * does not count.
+ * Maximum number of pending logins from one network (an IPv4 address or an IPv6 subnet). A password that was
+ * already verified is accepted at once, and does not count.
  */
 const PENDING_PER_NETWORK_MAX = 16
 /**
- * Maximum number of concurrent checks. Each occupies one of Node's four pool threads, and disk I/O needs the
- * others.
+ * Maximum number of passwords that are hashed at the same time. Each hash occupies one of Node's four pool
+ * threads, and disk I/O needs the others.
  */
 const CHECKS_MAX = 2
 /**
@@ -44,8 +44,8 @@ export interface Claim {
 }
 
 /**
- * `busy`: the password was not checked, because too many logins of that network wait, or because this process
- * does not know its users yet.
+ * The logged-in user, or why the login failed. `busy` means that the password was not checked: too many
+ * logins from that client's network are waiting, or this process has not loaded the users yet.
  */
 export type LoginResult = Principal | 'refused' | 'busy'
 
@@ -60,14 +60,20 @@ interface LoginsOptions {
 
 /** A login that waits for its check. */
 interface WaitingLogin {
-  /** Priority; lower is served first. It counts the failed and the pending logins of this login's network. */
+  /**
+   * Priority of this login; lower is served first. It is the number of failed and pending logins from the
+   * client's network, so password guessers wait longest.
+   */
   readonly rank: number
   readonly begin: () => void
 }
 
 export class Logins {
   readonly #options: LoginsOptions
-  /** Random key for password fingerprints, so that they are useless outside this process. */
+  /**
+   * Random key for the fast hashes (fingerprints) by which we recognise a password that was already checked.
+   * It makes the hashes useless outside this process.
+   */
   readonly #key = randomBytes(32)
   readonly #verified = new WeakMap<Principal, Buffer>()
   readonly #member: Buffer
@@ -151,7 +157,10 @@ export class Logins {
     return 'refused'
   }
 
-  /** Resolves when the check may begin. */
+  /**
+   * Resolves when this login may have its password hashed. Only a few hashes run at a time, and a lower
+   * `rank` goes first.
+   */
   #waitForCheck(rank: number): Promise<void> {
     return new Promise((begin) => {
       this.#waitingLogins.push({ rank, begin })
@@ -165,8 +174,9 @@ export class Logins {
   }
 
   /**
-   * Starts the check of the login with the lowest rank. On a tie the newest goes first, so that a backlog of
-   * older attempts does not delay it.
+   * Starts the password check of the waiting login with the lowest `rank`: the one whose network has the
+   * fewest failed and pending logins. On a tie the newest goes first, so that a backlog of older attempts
+   * does not delay it.
    */
   #beginNextCheck(): void {
     if (this.#checks >= CHECKS_MAX || this.#waitingLogins.length === 0) return
@@ -182,7 +192,8 @@ export class Logins {
     { name, password }: Claim,
     found: ReturnType<UserDirectory['find']>,
   ): Promise<Principal | null> {
-    // Check a password for unknown names, too, so that both cases take the same time.
+    // Hash the password even if the user does not exist. Otherwise the response time would reveal which names
+    // exist.
     const isRight = await isPasswordOf(found ?? NOBODYS_RECORD, password.slice(0, PASSWORD_LENGTH_MAX))
     if (found === null || password.length > PASSWORD_LENGTH_MAX || !isRight) return null
     // The user may have been removed meanwhile.

@@ -10,11 +10,11 @@ const derive = promisify(pbkdf2)
 const SALT_BYTES = 16
 const KEY_BYTES = 32
 
-/** Makes the record of a new password, with a new salt. */
+/** Returns what is stored for a new password: a SCRAM record with a new random salt. */
 export const newRecord = (password: string, iterations = ITERATIONS): Promise<ScramRecord> =>
   recordWith(password, { salt: randomBytes(SALT_BYTES), iterations })
 
-/** The record that is checked for unknown names. No password matches it. */
+/** A dummy password record, which is checked when the user name is unknown. No password matches it. */
 export const NOBODYS_RECORD: ScramRecord = {
   salt: randomBytes(SALT_BYTES),
   iterations: ITERATIONS,

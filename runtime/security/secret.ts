@@ -14,14 +14,18 @@ const SHOWN = '[secret]'
 
 /** The keys that are derived from the cluster's secret. Logs and JSON show only a placeholder. */
 export class ClusterSecret {
-  /** Key for authentication on native and peer connections. */
+  /** Key with which the cluster's processes authenticate on the connections of our own protocol. */
   readonly linkKey: Uint8Array
   /**
-   * Key for the fake salts of unknown user names. All servers use the same key, so comparing their answers
-   * does not reveal which names exist.
+   * Key from which a fake salt is derived when a client logs in with an unknown user name. All servers use
+   * the same key, and so return the same salt. Otherwise comparing their answers would reveal which names
+   * exist.
    */
   readonly unknownUsersKey: Uint8Array
-  /** Password of the digest user `catenary` at the coordinators. */
+  /**
+   * Password with which the cluster's processes log in at the coordinators, as user `catenary` of ZooKeeper's
+   * `digest` scheme.
+   */
   readonly coordinatorPassword: string
   /**
    * Password of the user `member` at http listeners. An eavesdropper who learns it can only read those pages.

@@ -66,8 +66,8 @@ export class NodeTls implements ListenerTls {
   readonly #onHangup = () => this.reload()
 
   /**
-   * Identifies the cluster's processes by OU=member in their certificates. From now on, every process that we
-   * dial must have it.
+   * Makes certificates identify the cluster's processes: their subject must have the organizational unit
+   * `OU=member`. From now on, every process that we connect to must have it.
    * @throws if this process's own certificate lacks it.
    */
   relyOnUnit(): void {
@@ -84,7 +84,10 @@ export class NodeTls implements ListenerTls {
     )
   }
 
-  /** Returns the options for dialling. Call it for each connection. */
+  /**
+   * Returns the TLS options for an outgoing connection. Call it for each connection, because the certificates
+   * may be reloaded.
+   */
   readonly dial = (): TlsOptions => this.#pem
 
   /** Returns the options for a TLS server. Pass that server to `tend` afterwards. */

@@ -32,15 +32,22 @@ export function treeAccess(secret: TreeSecret | null, former: TreeSecret | null 
   const shown = [secret, ...(former === null ? [] : [former])].map(userOf)
   return {
     auth: shown.map((auth) => ({ scheme: 'digest', auth })),
-    // Do not use `auth`: it stands for all identities of a session, and other users might have one of them.
+    // Name the user explicitly. ZooKeeper's shortcut scheme `auth` would grant access to every identity of
+    // the session, and other clients might share one of those.
     acl: [{ perms: PERMS.all, id: { scheme: 'digest', id: digestIdOf(userOf(secret)) } }],
   }
 }
 
-/** The identity that coordinators give to a session with a member's certificate. */
+/**
+ * The identity that coordinators give to a session whose TLS certificate marks it as a process of the
+ * cluster.
+ */
 export const MEMBER_ID: Id = { scheme: 'x509', id: 'member' }
 
-/** The access list if certificates replace the secret. Only our coordinators know this scheme. */
+/**
+ * The ACL for the cluster's znodes if its processes authenticate with certificates instead of a secret. It
+ * works only with our own coordinators, not with Apache ZooKeeper.
+ */
 export const CERTIFIED_TREE: TreeAccess = { acl: [{ perms: PERMS.all, id: MEMBER_ID }] }
 
 const userOf = ({ coordinatorPassword }: TreeSecret): string => `catenary:${coordinatorPassword}`

@@ -46,7 +46,7 @@ const bytes = v.pipe(
   v.transform((text) => Buffer.from(text, 'base64')),
 )
 const userSchema = v.object({
-  // If one grant is invalid, the whole user is rejected.
+  // The user's permissions. If one of them is invalid, the whole user is rejected.
   grants: v.pipe(v.array(grant), v.maxLength(GRANTS_MAX)),
   salt: v.pipe(bytes, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
   iterations: v.pipe(count, v.minValue(ITERATIONS_MIN), v.maxValue(ITERATIONS_MAX)),

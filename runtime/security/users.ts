@@ -9,7 +9,7 @@ import { PATHS } from '../cluster-znodes.ts'
 import type { Logger } from '../logger.ts'
 import { problemOfName, type UserZnode, userFromJson } from './user-znode.ts'
 
-/** Largest number of users. Each has a watch of its own. */
+/** Maximum number of users. There is a limit because each user's znode needs its own watch. */
 const USERS_MAX = 10_000
 
 /**
@@ -27,7 +27,8 @@ class User implements Principal {
     this.name = name
     this.grants = grants
     this.record = record
-    this.generation = Buffer.from(record.salt).toString('base64url') // the salt is new for each password
+    // This changes with the password, because each password gets a new salt.
+    this.generation = Buffer.from(record.salt).toString('base64url')
   }
 
   hasPasswordOf({ record }: UserZnode): boolean {
@@ -81,8 +82,8 @@ export class Users implements UserDirectory {
   }
 
   /**
-   * Watches the users through this session instead of the previous one. The last known state is kept until it
-   * changes.
+   * Starts to watch the users' znodes through this session with the coordinators, instead of the previous
+   * session. The users that are already known stay valid meanwhile.
    */
   follow(client: CoordinatorClient): void {
     this.#stop()
@@ -118,7 +119,8 @@ export class Users implements UserDirectory {
   }
 
   /**
-   * Updates a user from the content of its znode. Invalid content locks the user out, which may be intended.
+   * Updates a user from the content of its znode. Invalid content locks the user out. That is the safe
+   * choice, because the operator may have meant to remove access.
    */
   learn(name: string, json: string): void {
     const znode = problemOfName(name) === null ? userFromJson(json) : null

@@ -17,9 +17,9 @@ export function writeFileAtomically(path: string, content: string): void {
 const SECTOR_BYTES = 512
 
 /**
- * Replaces a JSON file with the same guarantee as `writeFileAtomically`. A short text is padded with spaces
- * to one sector, so that later writes can overwrite it in place. That takes one fast sync instead of two slow
- * ones.
+ * Replaces a JSON file atomically and durably. A short text is padded with spaces to one disk sector, because
+ * a disk writes a sector atomically. Later writes can then overwrite the file in place. That takes one fast
+ * sync, whereas writing a new file and renaming it takes two slow ones.
  */
 export function writeJsonAtomically(path: string, content: unknown): void {
   const json = JSON.stringify(content)

@@ -16,7 +16,10 @@ import { closeToOthers } from './private-files.ts'
  * entry does when it is applied: an older version then refuses the directory.
  */
 const FORMAT = 2
-/** The format of release 0.2.0. Release 0.1.0 wrote the same number, but no `version` field. */
+/**
+ * The directory format of release 0.2.0. Release 0.1.0 wrote the same number; it can be told apart because
+ * its `identity.json` has no `version` field.
+ */
 const FORMAT_OLD = 1
 
 /** The fields of `identity.json` that every format has, past and future. */
@@ -34,7 +37,10 @@ const identitySchema = lenientObject({
    * A random id, chosen when the directory is created. It distinguishes a wiped directory from the old one.
    */
   dataId: v.string(),
-  /** The newest incarnation used, or 0 if there was none. */
+  /**
+   * The last incarnation number that `nextIncarnation` returned, or 0 if there was none. It tells the runs of
+   * a process apart.
+   */
   incarnation: v.pipe(v.number(), v.safeInteger('a whole number')),
   /** The release that last used the directory. Absent for 0.1.0 or older. */
   version: ifValid(v.string()),
@@ -182,7 +188,8 @@ class LockedDataDirectory implements DataDirectory {
   }
 
   nextIncarnation(): Incarnation {
-    // Using the clock keeps the number increasing even after the directory was wiped.
+    // Start from the clock, so that the incarnation number keeps increasing even if the directory was wiped
+    // and the last number is lost.
     const incarnation = Math.max(Date.now(), this.#identity.incarnation + 1)
     this.#update({ ...this.#identity, incarnation })
     return asIncarnation(incarnation)
@@ -251,8 +258,8 @@ function foreignOwner(file: string): string {
 }
 
 /**
- * Refuses a directory that has files but no identity. The files belong to something else, or the identity was
- * lost.
+ * Refuses a directory that has files but no `identity.json`. Either the files belong to another program, or
+ * that file was lost.
  */
 function refuseForeignFiles(path: string): void {
   const found = fs

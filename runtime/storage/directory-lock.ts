@@ -48,8 +48,8 @@ export function lockDirectory(directory: string): DirectoryLock {
 }
 
 /**
- * Replaces the lock of a dead process. A second lock, held only for that moment, keeps two processes from
- * doing it at once.
+ * Replaces the lock file of a dead process. Two processes must not do that at the same time, so a second lock
+ * file is held during the replacement.
  */
 function takeOver(path: string, content: string): boolean {
   const guard = `${path}.takeover`

@@ -9,8 +9,8 @@ export interface DiskSpace {
 }
 
 /**
- * The reserve is the size of one log segment. Chains that a server already has keep writing until the disk is
- * full.
+ * A server with less free disk space than this, the size of one log file, takes no further chain. The chains
+ * that it already has keep writing until the disk is full.
  */
 const RESERVE_BYTES = 64 * 1024 * 1024
 
@@ -28,12 +28,16 @@ export function isDiskFull(path: string): boolean {
   }
 }
 
-/** The space needed to create a store. LMDB writes a quarter of this at first. */
+/**
+ * The free space that we require before we create a database. LMDB, the storage engine, writes a quarter of
+ * this at first.
+ */
 const PROBE_BYTES = 256 * 1024
 
 /**
- * Checks that there is room for a new store, by writing and deleting a small file. LMDB memory-maps its
- * files. If it cannot write its first pages, a signal kills the process without any message.
+ * Checks that there is room for a new database, by writing and deleting a small file. The check is needed
+ * because LMDB, the storage engine, memory-maps its files. If it cannot write its first pages, a signal kills
+ * the process without any message.
  *
  * @throws `ENOSPC`, `EDQUOT` and other errors of the disk.
  */

@@ -22,8 +22,8 @@ const MAGIC = Buffer.from('CATENWAL', 'latin1')
  */
 export const FORMAT_VERSION = 4
 /**
- * An old format that is still read, but no longer written. It has no `vouches` bit, and all its records count
- * as vouching.
+ * An old format that is still read, but no longer written. Its records lack the `vouches` bit, which says
+ * that all earlier records were durable. They are read as if the bit were set.
  */
 export const FORMAT_VERSION_OLD = 2
 const FIXED_HEADER_BYTES = 26
@@ -61,8 +61,8 @@ export function encodeSegmentHeader(header: Omit<SegmentHeader, 'format'>): Buff
 }
 
 /**
- * Reads and checks a segment's header. It is never torn, because a segment gets its name only when the header
- * is durable.
+ * Reads and checks the header of a segment (one file of the log). A crash cannot leave a half-written header,
+ * because the file gets its final name only when the header is durable.
  */
 export function decodeSegmentHeader(
   file: string,
@@ -119,8 +119,8 @@ function encodeLength(target: Buffer, offset: number, length: number, salt: numb
 }
 
 /**
- * Sets the `vouches` bit of the record at `offset`. Only at write time is it known whether all earlier
- * records are durable.
+ * Sets the `vouches` bit of the encoded record at `offset`. The bit says that all earlier records are
+ * durable. It is set after encoding, because that is known only when the record is written.
  */
 export function makeVouch(target: Buffer, offset: number, salt: number): void {
   encodeLength(target, offset, (target.readUInt32LE(offset) | VOUCHES) >>> 0, salt)

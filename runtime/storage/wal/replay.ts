@@ -29,7 +29,7 @@ const SECTOR_BYTES = 512
 export interface TornTail {
   readonly file: string
   readonly offset: number
-  /** Size up to the end of the file. */
+  /** Number of bytes that were cut off, up to the end of the file. */
   readonly bytes: number
 }
 
@@ -98,8 +98,8 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
 }
 
 /**
- * Classifies the bytes after the last valid record. Returns the torn tail, or null if they are all zeros.
- * Throws if they are corrupt.
+ * Classifies the bytes after the last valid record. Returns null if they are all zeros, and a `TornTail` if a
+ * crash left them half-written. Throws if they are corrupt.
  */
 function checkEnd(
   bytes: Buffer,
@@ -130,8 +130,8 @@ function writtenEnd(bytes: Buffer): number {
 }
 
 /**
- * Whether the broken bytes between `from` and a valid record at `to` can come from a sector that never
- * reached the disk.
+ * Whether a power cut can explain the invalid bytes between `from` and the valid record at `to`. It can if
+ * they include a disk sector that was never written, and so is still all zeros.
  */
 function hasUnwrittenSector(bytes: Buffer, from: number, to: number): boolean {
   for (let start = from; start < to; ) {

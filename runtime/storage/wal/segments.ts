@@ -5,7 +5,10 @@ import { promisify } from 'node:util'
 import { WalCorruptError } from './errors.ts'
 import { encodeSegmentHeader, FORMAT_VERSION } from './format.ts'
 
-/** Space is preallocated with zeros in pieces of this size, whenever less than this is left. */
+/**
+ * The log file is extended with zeros ahead of its records, which makes syncs faster. This many bytes are
+ * added whenever fewer than this are left.
+ */
 const RESERVE_BYTES = 256 * 1024
 const ZEROS = Buffer.alloc(RESERVE_BYTES)
 const write = promisify(
@@ -31,7 +34,10 @@ export interface OpenSegment extends Segment {
   reservedBytes: number
 }
 
-/** Returns a random salt for a new log. All segments of a log have the same salt. */
+/**
+ * Returns a random number for a new log, which is mixed into the checksum of every record. All files
+ * (segments) of a log have the same salt.
+ */
 export const newSalt = () => randomInt(1, 0xffffffff)
 
 const NAME = /^(\d{8,})\.wal$/
@@ -100,19 +106,20 @@ export const needsReserve = (segment: OpenSegment): boolean =>
  * syncs per second, with two thirds of the CPU time. `ftruncate` alone gains little, because it allocates no
  * blocks.
  *
- * The zeros are written in a pool thread, because a write that extends a file waits for a running commit.
- * Until this resolves, nothing may be written beyond `reservedBytes`.
+ * The zeros are written in a pool thread, because a write that extends a file may block while the file system
+ * commits its journal. Until this resolves, nothing may be written beyond `reservedBytes`.
  */
 export async function reserve(segment: OpenSegment): Promise<void> {
   const from = Math.max(segment.reservedBytes, segment.bytes)
   try {
     segment.reservedBytes = from + (await write(segment.fd, ZEROS, from))
   } catch {
-    // A disk without room for zeros may have room for records. If not, the record's own write will fail.
+    // Ignore the error. A disk without room for the zeros may still have room for records. If not, the
+    // record's own write will fail.
   }
 }
 
-/** Cuts the zeros off a complete segment. */
+/** Cuts the unused preallocated zeros off the end of a log file that will get no more records. */
 export function cutReserve(segment: OpenSegment): void {
   if (segment.reservedBytes <= segment.bytes) return
   fs.ftruncateSync(segment.fd, segment.bytes)

@@ -22,8 +22,8 @@ import {
 const fdatasync = promisify((fd: number, done: (error: Error | null) => void) => fs.fdatasync(fd, done))
 const CHUNK_BYTES = 1024 * 1024
 /**
- * The main thread does a sync itself only if it is expected to take less time, and cover fewer bytes, than
- * this.
+ * Limits for running an fdatasync on the main thread instead of a pool thread. Recent syncs must have taken
+ * less than `msMax` on average, and this one must cover fewer than `bytesMax` bytes.
  */
 const BLOCKING = { msMax: 2, bytesMax: 128 * 1024 }
 const NOTHING = new Uint8Array(0)
@@ -98,7 +98,10 @@ export class Wal {
   readonly #options: WalOptions
   readonly #directory: string
   #policy: FsyncPolicy
-  /** The policy that was asked for last. It applies from the next segment on. */
+  /**
+   * The fsync policy that `usePolicy` last requested. It applies once the log has started its next file
+   * (segment).
+   */
   #nextPolicy: FsyncPolicy
   readonly #segmentBytesMax: number
   #closedSegments: Segment[] = []
@@ -106,7 +109,10 @@ export class Wal {
   #chunks: Chunk[] = []
   #spare: Buffer | null = null
   #appended = 0
-  /** The newest record that needs a write. Any later records are hints (see `appendHint`). */
+  /**
+   * Position of the newest record that must be written soon. Any later records came from `appendHint`, and
+   * can wait for the next write.
+   */
   #wanted = 0
   #written = 0
   #synced = 0
@@ -119,7 +125,9 @@ export class Wal {
   #syncAsked = false
   /** The background fdatasync of the `interval` policy. No write waits for it. */
   #aside: Promise<void> | null = null
-  /** Set while zeros are written after the segment's `reservedBytes`. */
+  /**
+   * The background write that extends the log file with zeros (preallocation), or null if none is running.
+   */
   #reserving: Promise<void> | null = null
   #timer: NodeJS.Timeout | null = null
   #waiters: Waiter[] = []
@@ -150,8 +158,9 @@ export class Wal {
   }
 
   /**
-   * Changes the policy. The new policy applies to records that are appended after `policy` returns it. All
-   * earlier records are synced first, whatever the old policy was.
+   * Changes the fsync policy. The change is asynchronous: it is complete when the getter `policy` returns the
+   * new value, and applies to records appended from then on. All earlier records are synced first, whatever
+   * the old policy was.
    */
   usePolicy(policy: FsyncPolicy): void {
     this.#nextPolicy = policy
@@ -170,7 +179,10 @@ export class Wal {
     return this.#syncs
   }
 
-  /** The torn tail that the replay truncated, for logging. Null if there was none. */
+  /**
+   * The half-written records that a crash left at the end of the log, and that the replay cut off. Null if
+   * there were none.
+   */
   get tornTail(): TornTail | null {
     return this.#tornTail
   }
@@ -239,23 +251,31 @@ export class Wal {
       chunk = { bytes: this.#buffer(bytes), used: 0, lastPosition: 0 }
       this.#chunks.push(chunk)
     }
-    // With `sync`, records overwrite preallocated zeros, so they may reach the disk in any order. The other
-    // policies extend the file, whose pages follow in order, so each of their records vouches.
+    // A record "vouches" if finding it after a crash proves that all earlier records are on disk too. With
+    // `sync`, records overwrite preallocated zeros and may reach the disk in any order, so they do not vouch
+    // by default. The other policies extend the file, whose pages follow in order, so each of their records
+    // vouches.
     const vouches = this.#policy !== 'sync'
     chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload, vouches }, this.#segment.salt)
     chunk.lastPosition = this.#appended
   }
 
   /**
-   * Writes pending records now, instead of at the end of the iteration. With `sync`, this at least starts the
-   * fdatasync. With the other policies, the records are reported durable before this returns. It does nothing
-   * if only hints are pending, or if a `sync` fdatasync is running; the records then join the next group.
+   * Writes pending records now, instead of at the end of the event loop iteration. With the policy `sync`,
+   * this at least starts the fdatasync. With the other policies, the records are reported durable before this
+   * returns.
+   *
+   * It does nothing if only records from `appendHint` are pending, or if an fdatasync of the `sync` policy is
+   * running. The records are then part of the next write.
    */
   write(): void {
     if (!this.#running && this.#wanted > this.#written) this.#run = this.#writePending()
   }
 
-  /** Writes pending records including hints, so that they survive a crash of this process. */
+  /**
+   * Writes all pending records, including those from `appendHint`, so that they survive a crash of this
+   * process.
+   */
   writeHints(): void {
     if (!this.#running && this.#chunks.length > 0) this.#run = this.#writePending()
   }
@@ -328,7 +348,10 @@ export class Wal {
     this.#schedule()
   }
 
-  /** Writes and syncs until only hints are left. It never runs twice at once. */
+  /**
+   * Writes and syncs pending records in a loop, until none is left except those from `appendHint`, which can
+   * wait. It never runs twice at once.
+   */
   async #writePending(): Promise<void> {
     if (this.#running || this.#failure !== null || this.#segment === null) return
     this.#running = true
@@ -367,8 +390,8 @@ export class Wal {
   }
 
   /**
-   * Writes synchronously, because this only fills the page cache and is faster than a hop to a thread and
-   * back.
+   * Writes the pending records to the file, synchronously. A write only fills the page cache, which is faster
+   * than passing it to a pool thread and back.
    */
   #writeChunks(segment: OpenSegment): void {
     const buffers: Buffer[] = []
@@ -435,7 +458,7 @@ export class Wal {
       })
   }
 
-  /** Begins the next segment. The full one is durable before the next one exists. */
+  /** Begins the next file (segment) of the log. The full file is synced before the next one is created. */
   async #nextSegment(segment: OpenSegment): Promise<OpenSegment> {
     await this.#aside
     await this.#reserving
@@ -445,9 +468,9 @@ export class Wal {
   }
 
   /**
-   * Switches to the new policy, in a new segment. A segment has only one policy, because only `sync`
-   * overwrites preallocated zeros, and its records vouch differently. Records that were encoded under the old
-   * policy are written to the old segment.
+   * Switches to the new fsync policy, and starts a new file (segment) for it. A file cannot mix policies,
+   * because only `sync` preallocates zeros, and its records mark durability differently (see `vouches`).
+   * Records that were encoded under the old policy are written to the old file.
    */
   async #changePolicy(segment: OpenSegment): Promise<OpenSegment> {
     await this.#aside
