@@ -187,7 +187,7 @@ const leaseText = (ms: number) => (ms > 0 ? `${(ms / 1000).toFixed(1)} s` : 'non
 
 export const MIB = 1024 * 1024
 
-/** Problems that an operator has to solve. */
+/** Lists the cluster's problems that an operator has to solve. */
 export function alarmsOf(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string[] {
   const running = statusesOf(servers)
   const alarms = withoutCoordinators(chains, running)
@@ -208,7 +208,10 @@ export function alarmsOf(chains: readonly ChainPicture[], servers: readonly Serv
   return alarms
 }
 
-/** Warns if the coordinators are gone: dead members stay in their chains then, and writes wait for them. */
+/**
+ * Warns if the coordinators are unreachable. Without them, a dead member is not removed from its chain, so
+ * writes to that chain are blocked.
+ */
 function withoutCoordinators(
   chains: readonly ChainPicture[],
   running: readonly DataServerStatus[],

@@ -43,8 +43,9 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
       `${PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
     )
   }
-  // Read the pending requests to move slots (orders) before the chains. The manager deletes such a request
-  // when it is done. So if a request is missing here, the chains that we read next already show its result.
+  // Read the pending requests to move slots (orders) before reading the chains. The chain manager deletes a
+  // request only after it has carried it out. So if a request is already gone, the chains that we read next
+  // show its result.
   const slotOrders = await readSlotOrders(client)
   const names = (await childrenOf(client, PATHS.chains)).sort(byNumber)
   const chains = (await Promise.all(names.map((chain) => readChain(client, chain)))).filter(

@@ -83,8 +83,8 @@ export function accessOf(args: EnsembleArguments, tls = tlsOf(args)): TreeAccess
 }
 
 /**
- * @throws if the coordinators ignored our certificate. Nobody, not even this session, could then access the
- * znodes that it creates.
+ * @throws if the coordinators ignored our TLS certificate. We would then create znodes that nobody can
+ * access, not even we.
  */
 async function checkTaken(client: CoordinatorClient): Promise<void> {
   const identities = await client.whoAmI()

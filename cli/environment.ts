@@ -9,7 +9,8 @@ const PREFIX = 'CATENARY_'
  * dropped.
  */
 export function dropForeignVariables(argv: Arguments, yargs: Argv): void {
-  // All options that the command declares; the types of yargs do not contain this method.
+  // Get all options that the command declares. The cast is needed because the types of yargs lack
+  // `getOptions`.
   const { key } = (yargs as unknown as { getOptions(): { key: Record<string, unknown> } }).getOptions()
   const written = writtenOptions()
   for (const variable of Object.keys(process.env)) {

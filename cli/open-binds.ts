@@ -22,8 +22,8 @@ LOOPBACK.addSubnet('127.0.0.0', 8, 'ipv4')
 LOOPBACK.addAddress('::1', 'ipv6')
 
 /**
- * Refuses an address that other machines can reach if there are no logins.
- * @param host - an address, or a name all of whose addresses have to be loopback.
+ * Refuses to listen on an address that other machines can reach, unless clients must log in.
+ * @param host - an address or a host name. All addresses of a name are checked.
  * @param option - the option that named it, for the message.
  * @throws {UsageError} if other machines would get full access.
  * @example
@@ -39,7 +39,7 @@ export async function refuseOpenBind(args: BindArguments, host: string, option: 
 }
 
 async function isLoopback(host: string): Promise<boolean> {
-  // `listen` has a better error for an unknown name.
+  // Ignore an unknown host name here, because `listen` later reports it with a better message.
   const addresses = await lookup(host, { all: true }).catch(() => [])
   return addresses.every(({ address, family }) => LOOPBACK.check(address, family === 6 ? 'ipv6' : 'ipv4'))
 }

@@ -6,8 +6,8 @@ interface Stoppable {
 }
 
 /**
- * Runs a process until SIGTERM or SIGINT, and then stops it cleanly. A second signal ends it at once, and so
- * does a bug: no answer is better than a wrong one.
+ * Runs a server process until SIGTERM or SIGINT, and then stops it cleanly. A second signal ends it
+ * immediately. A bug does too, because it is better to stop than to give wrong answers.
  */
 export async function runUntilSignal(
   level: string,
@@ -22,7 +22,7 @@ export async function runUntilSignal(
   process.on('unhandledRejection', die)
   const asked = new Promise<string>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
-    // The demo and tests start processes. These must not outlive their parent.
+    // If the demo or a test has started this process, stop when that parent process exits.
     process.once('disconnect', () => resolve('the parent is gone'))
     process.channel?.unref() // the IPC channel must not keep a stopped process alive
   })

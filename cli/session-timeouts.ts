@@ -15,7 +15,7 @@ export function notYetTimed({ options, servers }: Tree): string | null {
   return late.length === 0 ? null : `${late.join(', ')}, not ${wantedMs} ms yet`
 }
 
-/** Names the servers that have another timeout than the setting, and says why. */
+/** Lists the servers whose session timeout differs from the cluster's setting, and says why. */
 export function timeoutRemarks(tree: Tree): string {
   const wantedMs = tree.options.sessionTimeoutMs
   const lasting = [...tree.servers.values()].flatMap(({ server, sessionTimeoutMs, followedTimeoutMs }) => {

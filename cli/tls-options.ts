@@ -61,8 +61,8 @@ export function tlsOf(args: TlsArguments): TlsOptions | null {
     cert === undefined || key === undefined
       ? null
       : { cert: readOptionFile('--tls-cert', cert), key: readOptionFile('--tls-key', key) }
-  // A certificate that was issued for a process of the cluster can replace the cluster's secret. The command
-  // then connects only to processes that also have such a certificate.
+  // Instead of the cluster's secret, a command can use a certificate that was issued for a process of the
+  // cluster. It then connects only to processes that also have such a certificate.
   const isOperators = own !== null && args['secret-file'] === undefined && isMembers('--tls-cert', own.cert)
   return { ca: readOptionFile('--tls-ca', ca), ...own, ...(isOperators && { unit: MEMBER_UNIT }) }
 }

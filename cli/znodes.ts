@@ -33,7 +33,10 @@ export const localOption = {
   local: flag('Show the state of one coordinator, which may be old, without synchronizing first'),
 } as const
 
-/** Synchronizes with the leader first, so that the operator does not see an old state. */
+/**
+ * Waits until our coordinator has caught up with the Raft leader, so that the next read is not stale. Does
+ * nothing if `local` is set.
+ */
 export const freshen = async (client: CoordinatorClient, local: boolean, path: string): Promise<void> => {
   if (!local) await client.sync(path)
 }
@@ -105,7 +108,10 @@ export async function* descendants(
   }
 }
 
-/** Number of children that were ever created. It gives the number of the next sequential child. */
+/**
+ * Returns how many children were ever created below a znode. That gives the number of its next sequential
+ * child.
+ */
 export const createsOf = ({ cversion, numChildren }: Stat): number => Math.ceil((cversion + numChildren) / 2)
 
 const CREATES_AT_ONCE = 500

@@ -36,10 +36,7 @@ import type { Topology } from './topology.ts'
 export interface ChangeListener {
   /** Whether any client needs the changes now. */
   readonly isListening: boolean
-  /**
-   * An estimate of the work that one change can cause, as a number of steps for all clients together. If
-   * absent, the work is small.
-   */
+  /** An estimate of the steps needed to deliver one change to all clients. If absent, that work is small. */
   readonly fanOut?: number
   /** Receives committed changes. The changes of one key arrive in order. */
   onChanges(items: readonly FeedItem[]): void
@@ -49,8 +46,8 @@ export interface ChangeListener {
   onLost(chain: ChainId | null): void
   /**
    * Called when the change feed begins to cover more hash slots.
-   * @param added - the chain of these slots, if the feed of that chain has only just started and so lacks
-   * earlier changes. Otherwise null.
+   * @param added - the chain of these slots, if we have only just begun to follow that chain and so have
+   * missed its earlier changes. Otherwise null.
    */
   onBegun(added: ChainId | null): void
   /**
@@ -163,8 +160,8 @@ export class ChangeFollower {
   }
 
   /**
-   * True if it is too late to wait for the key's changes after `version`. Either the feed has already moved
-   * past that version, or it does not cover the key's slot.
+   * True if the change feed may not deliver all changes of this key after `version`. Either the feed has
+   * already moved past that version, or it does not cover the key's slot.
    */
   hasPassed(key: Key, version: number): boolean {
     const slot = slotOf(key)
@@ -172,8 +169,8 @@ export class ChangeFollower {
   }
 
   /**
-   * Returns how many milliseconds ago the change feed was last confirmed to be complete, for the chain where
-   * that is longest ago. By default it checks all chains that this server follows.
+   * Returns how many milliseconds ago a chain's change feed was last confirmed to be complete. With several
+   * chains, it returns the maximum. By default it checks all chains that this server follows.
    */
   silentMs(configs: readonly ChainConfig[] = this.#wanted): number {
     const ages = configs

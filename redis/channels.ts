@@ -31,7 +31,7 @@ const SUBSCRIPTION_OVERHEAD_BYTES = 100
 const NAMES_BYTES_MAX = 512 * 1024 * 1024
 const PATTERNS_BYTES_MAX = 4 * 1024 * 1024
 
-/** A message is delivered at once if that takes at most this long, by the estimates below. */
+/** A pub/sub message is delivered without queueing if the estimated time for that is at most this long. */
 const QUICK_US = 5000
 /** The estimated time to send a message to one subscriber, excluding the cost per byte. */
 const SEND_US = 10
@@ -71,7 +71,7 @@ export class Channels {
   readonly #patternShares = new UserShares(PATTERNS_BYTES_MAX)
   /** Number of names and patterns that may receive keyspace events. */
   #eventNames = 0
-  /** Called when the first client may have subscribed to keyspace events. */
+  /** Called when the first subscription that may receive keyspace events is added. */
   onEventsWanted: () => void = () => {}
 
   constructor(tellOthers: (payload: Uint8Array) => void, scheduler: Scheduler) {
@@ -147,9 +147,9 @@ export class Channels {
   }
 
   /**
-   * Publishes a message that cannot be delivered at once. The promise resolves to the number of receivers at
-   * this server after the delivery, which applies backpressure to the publisher. Returns null and does
-   * nothing if `publish` would be quick.
+   * Publishes a message whose delivery must be queued. The promise resolves only after the delivery, which
+   * slows the publisher down (backpressure). Its value is the number of receivers at this server. Returns
+   * null and does nothing if `publish` would be quick.
    */
   publishSlowly(payload: Uint8Array): Promise<number> | null {
     const message = messageIn(payload)

@@ -39,8 +39,8 @@ const FIRST_PAGE = 16
 const PAGE = 256
 
 /**
- * A deleted collection with more parts (such as hash fields) than this is not removed in one log entry, whose
- * size is limited. The head deletes the parts later.
+ * A collection with more parts (such as hash fields) than this cannot be deleted in one log entry, because
+ * the size of an entry is limited. The head then deletes the parts later.
  */
 const DELETED_MAX = 1000
 /** To pick random members, a collection up to this size is read completely. */
@@ -62,9 +62,10 @@ export class Collection {
   /** Number of members. */
   size: number
   /**
-   * An extra number whose meaning depends on the collection's type. The items of a list are numbered, and
-   * this is the number of the first item. For other types, it is 1 if Redis would have stopped using its
-   * compact encoding, which Redis never uses again for that key.
+   * An extra number whose meaning depends on the collection's type.
+   * - For a list, whose items are numbered, it is the number of the first item.
+   * - For other types, it is 1 if Redis would have stopped using its compact encoding for this key. Redis
+   *   never switches back.
    */
   detail: number
   readonly #root: Root
@@ -150,8 +151,8 @@ export class Collection {
   }
 
   /**
-   * Picks one of several members after a random position. Always picking the first would favour members that
-   * follow a large gap.
+   * Picks a random member: reads several members after a random position in the hash order, and chooses one
+   * of them. Always taking the first would favour members whose hash follows a large gap.
    */
   #drawOne(random: () => number): CollectionMember {
     let skipped = Math.floor(random() * NEIGHBOURS)
@@ -193,8 +194,8 @@ export class Collection {
   }
 
   /**
-   * Removes the given members, which must exist and be distinct, and calls `close`. If they are all members
-   * of a large collection, only the item at the collection's own key (its root) is deleted now.
+   * Removes the given members, which must exist and be distinct, and calls `close`. If this empties a large
+   * collection, only its header (the root) is deleted now, and the members are deleted later.
    */
   removeAll(names: readonly string[], remove = (name: string) => this.delete(name)): void {
     if (names.length === 0) return

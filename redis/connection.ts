@@ -75,8 +75,8 @@ export class Connection extends ClientState implements RedisSession {
   #isQueued = false
   #countedInput = 0
   /**
-   * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP first sets `none-yet`, which becomes
-   * `all-but-next` for the request whose reply is left out.
+   * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `none-yet`. That becomes
+   * `all-but-next` for the following request, whose reply is left out.
    */
   #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
 
@@ -257,7 +257,10 @@ export class Connection extends ClientState implements RedisSession {
     this.queue.wake()
   }
 
-  /** Leaves out one reply after CLIENT REPLY SKIP. @returns false if that reply is not known yet. */
+  /**
+   * Discards the reply of the request that follows CLIENT REPLY SKIP.
+   * @returns false if that request has not finished yet.
+   */
   #skip(reply: ReplyWriter): boolean {
     if (this.#replies !== 'all-but-next') return true
     this.pipeline.close()
@@ -382,7 +385,10 @@ export class Connection extends ClientState implements RedisSession {
     return true
   }
 
-  /** Executes a command on the connection or the server, once all earlier requests have been answered. */
+  /**
+   * Executes a command that concerns the connection or the server, after all earlier requests have been
+   * answered.
+   */
   #serve(name: string, serve: Serve, args: Args, reply: ReplyWriter): boolean {
     if (!this.#isIdle) return false
     // A client that has switched replies off still gets push messages, which include subscription
@@ -422,7 +428,8 @@ export class Connection extends ClientState implements RedisSession {
       this.listener.statistics.outputBytes += reply.length
       this.#socket.write(reply.written)
     }
-    // The kernel nearly always takes the bytes at once. If not, the socket still needs this buffer.
+    // The kernel nearly always accepts all bytes immediately. If it has not, the socket still needs this
+    // buffer, so we must not reuse it.
     reply.reset(this.#socket.writableLength > 0)
     if (this.#socket.writableLength > 0) this.listener.unread.look(this)
   }

@@ -20,14 +20,14 @@ export const isOfOthers = (key: Key): boolean => key.startsWith(NAME) && inDatab
 
 /**
  * Returns the greatest possible key in the same database as `key`, so that a scan can skip the rest of that
- * database. It must not be database 0.
+ * database. `key` must not belong to database 0.
  */
 export const endOfDatabase = (key: Key): Key =>
   asKey(areaOf(Number(inDatabase(key).database)).padEnd(KEY_BYTES_MAX, '\xff'))
 
 /**
- * Splits a stored key into its database number and its name in that database. `redis-db-99/a` belongs to
- * database 0.
+ * Splits a stored key into its database number and its name in that database. A key with an invalid number,
+ * such as `redis-db-99/a`, belongs to database 0.
  */
 export function inDatabase(key: Key): { readonly database: string; readonly name: string } {
   const match = key.startsWith(NAME) ? /^redis-db-([1-9]\d?)\//.exec(key) : null

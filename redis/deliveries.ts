@@ -53,8 +53,8 @@ export class Deliveries {
     this.#waiting.add({ message, onDelivered, delivery: null })
     this.#bytes += bytesOf(message)
     if (this.#bytes <= WAITING_BYTES_MAX) return this.#queue.wake()
-    // The queue is full, so drop all its messages. We cannot always slow down the publishers instead: that
-    // works only for clients of this server, and only outside transactions and scripts.
+    // The queue is full, so drop all its messages. Slowing down the publishers is not always an alternative:
+    // it works only for clients of this server, and only outside transactions and scripts.
     const lost = [...this.#waiting]
     for (const waiting of lost) this.#end(waiting, 0)
     this.#subscribers.onLost(lost.map(({ message }) => message))

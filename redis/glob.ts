@@ -6,8 +6,8 @@ import type { Args } from './request-reader.ts'
 export const PATTERN_BYTES_MAX = 1024
 
 /**
- * After this many steps of backtracking, a slower algorithm with a bounded cost takes over. Most patterns
- * need far fewer steps.
+ * After this many steps of backtracking, matching switches to an algorithm that is usually slower, but has a
+ * bounded cost. Most patterns need far fewer steps.
  */
 const SIMPLE_STEPS = 4096
 
@@ -34,7 +34,8 @@ export function matchesGlob(pattern: string, text: string): boolean {
       t = ++mark
     } else return false
   }
-  // The text before the last `*` matches. Backtracking over the rest could take quadratic time.
+  // The pattern matches up to the last `*` that we reached. More backtracking could take quadratic time, so
+  // match the rest with the algorithm that has a bounded cost.
   return matchesAllAtOnce(pattern.slice(star), text.slice(mark))
 }
 

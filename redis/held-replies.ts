@@ -35,7 +35,7 @@ export class HeldReplies {
   }
 }
 
-/** The memory that one request holds. */
+/** Tracks the memory of one request's reply until it is sent. */
 export class Holding {
   readonly #all: HeldReplies
   #bytes = 0

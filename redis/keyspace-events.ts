@@ -130,8 +130,8 @@ export class KeyspaceEvents implements ChangeListener {
 
   /**
    * Called when the change feed begins to cover more slots. Existing subscribers have missed the earlier
-   * events of these slots, so they are disconnected. A proxy always does this. Another server does it only if
-   * it sends the events of the chain `added`.
+   * keyspace events of these slots, so they are disconnected. A server that is not a proxy disconnects them
+   * only if it sends the events of the chain `added`.
    */
   onBegun(added: ChainId | null): void {
     if (this.#listener.proxies || this.#reported.some(({ chain }) => chain === added))
@@ -161,7 +161,8 @@ export class KeyspaceEvents implements ChangeListener {
   #disconnect(reason: string): void {
     const { changes, channels, ports } = this.#listener
     this.#sinceMs = ports.timers.nowMs()
-    // If keyspace events are off, a subscriber of `*` expects only published messages, and misses nothing.
+    // Disconnect nobody if keyspace events are off. A subscriber of the pattern `*` then expects only
+    // published messages, so it misses nothing.
     if (!changes.isSupported || !/[KE]/.test(this.classes)) return
     // Rule: silent-subscriber
     for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)

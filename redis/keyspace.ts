@@ -134,14 +134,14 @@ export async function* databaseKeys(session: RedisSession, range: KeyRange): Asy
 }
 
 /**
- * The greatest possible key. A scan that only wants a chain's key count starts after it. That scan finds no
- * keys, so it never has to ask the head whether a key has expired.
+ * The greatest possible key. To get only a chain's key count, we start a scan after this key. That scan finds
+ * no keys, so it never has to ask the head whether a key has expired.
  */
 const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
 
 /**
- * Asks the chains for their key counts, which needs no scan. Returns null if a chain does not know its count
- * because slots are moving, or if a database other than 0 has keys.
+ * Asks the chains for their key counts, without reading all keys. Returns null if a chain does not know its
+ * count because slots are moving, or if a database other than 0 has keys.
  */
 export async function totalOfChains(session: RedisSession): Promise<number | null> {
   const { listener } = session

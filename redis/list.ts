@@ -61,8 +61,8 @@ export const itemsBetween = (list: Collection, from: number, to: number): readon
 ]
 
 /**
- * Replaces the items from index `from` up to, but excluding, index `to`. It also rewrites the items on the
- * shorter side of the range, because the numbers have to stay consecutive.
+ * Replaces the items from index `from` up to, but excluding, index `to`. List items are stored under
+ * consecutive numbers, so it also renumbers the items before or after the range, whichever side is shorter.
  */
 export function replaceItems(
   list: Collection,

@@ -20,7 +20,8 @@ import type { Space } from './space.ts'
  */
 export class ReadUnfinished extends ProgramStopped {
   /**
-   * The answer to the listener: no replies if the read has paused, or `CHANGED` if its work was discarded.
+   * The answer for the Redis listener. It contains no replies if the read has paused. It is `CHANGED` if the
+   * read's partial work was discarded.
    */
   readonly answer: Uint8Array
 
@@ -54,7 +55,7 @@ const IDLE_MS_MAX = 30_000
 const REQUEST_BYTES_MAX = 8192
 
 export class LongReads {
-  /** The reads by their requests, the least recently used first. Equal requests share their work. */
+  /** The saved long reads by request, the least recently used first. Identical requests share one read. */
   readonly #reads = new Map<string, LongRead>()
   #bytes = 0
 

@@ -10,7 +10,7 @@ import { LIMITS } from './settings.ts'
 /** The estimated memory overhead of a queued command, in addition to its arguments. */
 const CALL_BYTES = 256
 
-/** Commands that are executed at once even after MULTI. */
+/** Commands that are never queued: they are executed immediately, even inside MULTI. */
 const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 
 export class MultiState<Known extends Command> {
@@ -30,8 +30,8 @@ export class MultiState<Known extends Command> {
   }
 
   /**
-   * Records a refused request. It makes an open transaction fail at EXEC. A refused EXEC ends the
-   * transaction.
+   * Records that a request was refused, so that the open transaction, if any, fails at EXEC. If the refused
+   * request is EXEC itself, the transaction ends.
    *
    * @returns the error for the client.
    */

@@ -92,8 +92,9 @@ const KIND_OF: Readonly<Record<string, Kind>> = {
 }
 
 /**
- * A channel needs the same permission as a key with its name. Publishing to the channels of keyspace events
- * or invalidations could forge events, so it needs the right to write every key.
+ * True if a user may publish to a channel. That needs the same permission as a key with the channel's name.
+ * On the channels for keyspace events or invalidations a user could forge events, so these need the right to
+ * write every key.
  */
 export const mayPublish = (principal: Principal, channel: string): boolean =>
   mayOver(

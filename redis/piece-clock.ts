@@ -4,8 +4,8 @@ import type { RedisPorts } from './ports.ts'
 /** The CPU time is read this often. Most work ends before it is read for the first time. */
 const MS_BETWEEN_READINGS = 10
 /**
- * Work must stop once it has used this much CPU time. The clock is read only at intervals, so otherwise the
- * work could exceed its time slice (`PIECE_MS_MAX`) before the next reading.
+ * Work must stop once it has used this much CPU time. That is a little less than its time slice
+ * (`PIECE_MS_MAX`), because the clock is read only at intervals, and the work continues between two readings.
  */
 export const USED_MS_MAX = PIECE_MS_MAX - MS_BETWEEN_READINGS
 
@@ -25,8 +25,8 @@ export class PieceClock {
   }
 
   /**
-   * Returns the CPU time used up to the latest reading. The time before the first reading counts as one full
-   * interval.
+   * Returns the CPU time that the work had used when it was last measured. The time before the first
+   * measurement counts as `MS_BETWEEN_READINGS`.
    */
   usedMs(): number {
     const nowMs = this.#ports.timers.nowMs()

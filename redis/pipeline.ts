@@ -130,7 +130,8 @@ export class Pipeline {
       this.#readsInRow = 0
     } else if (last?.isAtHead) {
       // This read directly follows a write, so the client believes that this server is the head (the Redis
-      // master) for the key. It is not, so redirect the client, which then updates its slot map.
+      // master) for the key. This server is not the head, so redirect the client, which then updates its slot
+      // map.
       if (!isHead && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
@@ -152,7 +153,10 @@ export class Pipeline {
     this.#startAlone({ requests, keys, watched, isTracked }, transaction)
   }
 
-  /** Ends the batch that reads may join, so that it can be sent. @returns false if there is none. */
+  /**
+   * Stops adding reads to the current batch, so that it can be sent.
+   * @returns false if there is no such batch.
+   */
   close(): boolean {
     if (this.#growing === null) return false
     this.#batches.push(this.#growing)
@@ -254,7 +258,10 @@ export class Pipeline {
     return true
   }
 
-  /** Sends a batch at once, while the arguments of its request are still in the reader's buffer. */
+  /**
+   * Sends a batch immediately, because its request's arguments are still in the input buffer, which will be
+   * reused.
+   */
   #start(batch: Batch): true {
     this.#send(batch)
     this.#batches.push(batch)

@@ -91,7 +91,10 @@ export class Program implements Call {
 const keysOfAll = (requests: readonly Request[]): readonly Key[] =>
   requests.flatMap(({ command, args }) => keysOf(command, args))
 
-/** Each expanded EVALSHA counts as at least this many bytes, because the expansion itself takes time. */
+/**
+ * When EVALSHA is replaced by its script, the script counts as at least this many bytes toward the
+ * transaction's size limit, because the replacement itself takes time.
+ */
 const SCRIPT_BYTES_MIN = 4096
 
 /** Expands each EVALSHA to its script. @throws {ReplyError} the expanded requests are too long together. */
@@ -173,7 +176,7 @@ const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member:
 /**
  * Determines which keys a Lua script may use besides those that it declares in KEYS. A proxy sends the
  * permissions of its Redis user along with the commands, but any other sender could forge such permissions.
- * So a key must be allowed both by them and by the sender's own permissions.
+ * So both the Redis user and the sender must have permission for a key.
  */
 function reachOf(
   call: Call,
@@ -254,8 +257,8 @@ function runRequests(
   reach: Reach | null,
   longReads?: LongReads,
 ): ProgramOutcome {
-  // Whether the reply may become part of a log entry. This is not limited to batches that write, because a
-  // client can also send read-only commands to the head as a write.
+  // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
+  // client can send read-only commands to the head as a write.
   const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
   const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
   space.reach = reach

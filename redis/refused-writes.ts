@@ -29,8 +29,8 @@ interface Refusal {
 }
 
 /**
- * The map key for a refusal that applies to all slots, as TRYAGAIN does. The client retries such a write over
- * the same connection, where all requests must stay in order.
+ * The key in `#bySlot` for a refusal that applies to all slots, such as TRYAGAIN. The client retries the
+ * refused write over the same connection, where all requests must stay in order.
  */
 const ALL_SLOTS = -1
 

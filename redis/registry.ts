@@ -58,11 +58,11 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
   ].map((command) => [command.name, command]),
 )
 
-/** Commands by a hash of their name's bytes, which is cheaper than making a string of the name. */
+/** Commands by a hash of their name. Hashing the name's bytes is cheaper than converting them to a string. */
 const byHash = new Map<number, SessionCommand>()
 /**
- * The maximum number of arguments of a command that does not access keys. Such a command has no limit on its
- * work, so its size is limited instead.
+ * The maximum number of arguments of a command that does not access keys. The limit on CPU work does not
+ * apply to these commands, so their size is limited instead.
  */
 const ARGUMENTS_UNCOUNTED_MAX = 16_384
 const LOWER = 0x20
@@ -83,8 +83,8 @@ for (const command of COMMANDS.values()) {
 const NAME_SHOWN = 128
 
 /**
- * Finds the command that a request names. It also checks the request's size, because its keys are extracted
- * before the limit on a request's work applies.
+ * Finds the command that a request names. It also checks the request's size. The limit on CPU work is not
+ * enough, because the keys are extracted before it applies.
  *
  * @throws {ReplyError} the command is unknown, too large, or has the wrong number of arguments.
  */

@@ -11,7 +11,8 @@ interface ScriptLimits {
   /** The memory limit for scripts from EVAL. Above it, the oldest scripts are evicted. */
   readonly evaluatedBytesMax: number
   /**
-   * The memory limit for scripts from SCRIPT LOAD. One user may take half of what the other users leave free.
+   * The memory limit for scripts from SCRIPT LOAD. One user may take half of the memory that the other users
+   * have not used.
    */
   readonly loadedBytesMax: number
 }

@@ -53,7 +53,10 @@ export interface SessionCommand extends Command {
  */
 export interface Done extends ProgramEffects {
   readonly type: 'done'
-  /** The number of replies. In a batch of independent reads, only the first ones may have been answered. */
+  /**
+   * The number of replies. It may be less than the number of requests, because a batch of independent reads
+   * can stop early.
+   */
   readonly count: number
   /** The commit point (a seq of the chain's log) whose state the replies show. */
   readonly at: Seq
@@ -95,7 +98,7 @@ export interface RedisSession extends ClientState {
   reset(): void
   /** Closes the connection after the replies that are written. */
   end(): void
-  /** Closes the connection at once. */
+  /** Closes the connection immediately. */
   kill(): void
   /** Closes the connection soon, and logs the reason. */
   giveUp(reason: string): void

@@ -52,8 +52,8 @@ export const LIMITS = {
   /** The maximum number of writes that one user has in flight. It is a quarter of a chain's limit. */
   writesOfUserMax: 16_384,
   /**
-   * After a pipelined write, up to this many consecutive reads are also sent to the head, so that they need
-   * not wait for the write. For more reads, it is cheaper to wait.
+   * Up to this many consecutive reads that follow a pipelined write are also sent to the head, so that they
+   * need not wait for the write's reply. For more reads, waiting is cheaper.
    */
   readsBehindWriteMax: 64,
   /**
@@ -64,8 +64,8 @@ export const LIMITS = {
   /** Consecutive reads of a connection are combined into one batch, which reads at most this many keys. */
   readKeysMax: 256,
   /**
-   * The number of keys in a connection's first batch of reads. It is small, because the sizes of the values
-   * are not known yet.
+   * The maximum number of keys in the first batch of reads that a connection sends to the store. It is small,
+   * because the sizes of the values are not known yet.
    */
   readKeysFirst: 16,
   /** If the replies to one batch of reads exceed this size, the connection's next batch gets fewer keys. */

@@ -17,7 +17,7 @@ export type Range =
   /** A negative rank counts from the end. */
   | { readonly type: 'rank'; readonly first: number; readonly last: number }
   | { readonly type: 'score'; readonly min: Bound<number>; readonly max: Bound<number> }
-  /** Null is greater than any name. */
+  /** A range by member name. A bound of null is greater than any name. */
   | { readonly type: 'name'; readonly min: Bound<string | null>; readonly max: Bound<string | null> }
 
 /** Parses a range from two arguments. @throws {ReplyError} they are not a valid range of this type. */
@@ -35,7 +35,7 @@ function scoreBound(text: string): Bound<number> {
   return { at, isOpen }
 }
 
-/** Reads a bound. `-` is less than any name, also the empty one. */
+/** Parses one end of a range of names. `-` is less than any name, even the empty name. */
 function nameBound(text: string, isMax: boolean): Bound<string | null> {
   if (text === '-') return { at: '', isOpen: isMax }
   if (text === '+') return { at: null, isOpen: true }

@@ -108,9 +108,9 @@ export function hasScoreAbove(zset: Collection, score: number): boolean {
 const PAGE = 15
 
 /**
- * Yields the members in descending order. The store scans only in ascending order, so this bisects the range
- * of scores to find a position after which few members are left. A member costs about 30 times as much as in
- * ascending order.
+ * Yields the members in descending order. The store scans only in ascending order. So for each page, this
+ * searches the scores by bisection for a starting point that has only a few members after it. Reading a
+ * member this way costs about 30 times as much as in ascending order.
  */
 export function* downwards(
   zset: Collection,

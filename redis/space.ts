@@ -63,7 +63,7 @@ const CHANGED_PER_UNIT = 32
  *
  * The counted work is only an estimate, so a batch that runs at only one replica also has a time limit. For a
  * small batch that limit must be long, so that one garbage collection pause does not abort an ordinary
- * request. It still aborts the batch if the store is slow because it waits for its disk.
+ * request. The limit still aborts a batch that is slow because the store waits for its disk.
  */
 const SMALL_COST_MAX = COST_MAX / 8
 const SMALL_MS_MAX = 300
@@ -179,8 +179,8 @@ export class Space {
   }
 
   /**
-   * Resumes a paused long read with a fresh time limit. From now on it reads the replica's state from
-   * `later`, which belongs to the repeated request.
+   * Resumes a paused long read with a fresh time limit. `later` belongs to the request that was sent again to
+   * continue the read. From now on, the replica's state is read from there.
    */
   resumeOn(later: Space): void {
     this.#state = later.#state
@@ -210,9 +210,9 @@ export class Space {
   }
 
   /**
-   * The CPU time that this batch of commands may use. Part of the time slice is reserved for encoding its
-   * changes and appending them to the log. We assume that this takes as long as making the changes did. So a
-   * large write may use about two thirds of the time slice.
+   * The CPU time that this batch of commands may use. Part of its time slice is reserved for encoding its
+   * changes and appending them to the log. We estimate that part as equal to the time spent on making the
+   * changes. So a large write may use about two thirds of the time slice.
    */
   get #msMax(): number {
     if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
@@ -342,8 +342,9 @@ export class Space {
     if ((root.counts[0] ?? 0) > COPIED_MAX)
       throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
     const born = this.#state.seq
-    // The keys of a collection's members contain the seq of the log entry that created it. If this same entry
-    // created the old collection at `to`, its members would become members of the copy. So delete them first.
+    // First delete any old collection at `to`. A member's key contains the seq of the log entry that created
+    // its collection. If the current entry also created the old collection, the old members would otherwise
+    // become members of the copy.
     this.delete(to)
     this.#replace(to, null, { value: rootToBytes({ ...root, born }), expiresAtWallMs })
     const [parts, copies] = [partsOf(from, root.born), partsOf(to, born)]

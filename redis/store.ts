@@ -42,7 +42,10 @@ export interface RedisStore {
    */
   readonly chains: readonly ChainConfig[]
   readonly scheduler: Scheduler
-  /** Passes the current time to the replicas. Work that the scheduler runs does not need this call. */
+  /**
+   * Passes the current time to the replicas. Call it before a request to the store, except in work that the
+   * scheduler runs.
+   */
   updateTime(): void
   read(chain: ChainId, command: ReadCommand, done: ReadDone): void
   /** Sends a write that is not ordered relative to any other write. */

@@ -132,9 +132,9 @@ export class Tracking implements ChangeListener {
    * Records the keys that were just returned to a connection, so that it gets an invalidation when they
    * change.
    *
-   * A key is invalidated at once if the change feed has already delivered a later change of it, or does not
-   * cover it. This also applies to a client in broadcast mode (BCAST), because its invalidation may have
-   * overtaken the reply.
+   * A key is invalidated immediately if the change feed has already moved past the read, or does not cover
+   * the key. This also applies to a client in broadcast mode (BCAST), because the regular invalidation may
+   * have reached it before the reply.
    *
    * @param at - the commit point at which the values were read.
    */
@@ -172,7 +172,7 @@ export class Tracking implements ChangeListener {
     }
   }
 
-  /** Sends a connection an invalidation for keys that were just returned to it. */
+  /** Sends a connection an invalidation for keys that it has just read. */
   invalidate(client: ClientState, keys: readonly Key[]): void {
     this.#tell(client, keys)
   }
@@ -187,7 +187,8 @@ export class Tracking implements ChangeListener {
   wrote(client: ClientState, keys: readonly Key[], seq: number): void {
     const reader = this.#clients.get(client)
     if (reader === undefined || client.tracking?.noLoop !== true) return
-    // After clearing, a client may get an invalidation for its own write. That only costs it one more read.
+    // Bound the size of this map. After it is cleared, a client may get an invalidation for its own write,
+    // which only costs that client one more read.
     if (this.#written.size >= WRITTEN_MAX) this.#written.clear()
     for (const key of keys) this.#written.set(key, { reader, seq })
   }

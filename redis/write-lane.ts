@@ -17,8 +17,8 @@ import type { WriteDone, WriteLane } from './store.ts'
 export class LocalLane implements WriteLane {
   readonly #calls: Pick<LocalCalls, 'write'>
   /**
-   * The chain whose log contains this connection's last write. Null if the head did not append that write at
-   * once, because it delayed or refused it.
+   * The chain whose log contains this connection's last write. Null if the head delayed or refused that
+   * write, instead of appending it immediately.
    */
   #loggedIn: ChainId | null = null
 

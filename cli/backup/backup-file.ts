@@ -24,7 +24,10 @@ import {
   savedZnodesSchema,
 } from '../../server/backup/format.ts'
 
-/** Returns the path itself, or a new name if the path is a directory. */
+/**
+ * Returns the path of the backup file: `path` itself or, if that is a directory, a file in it that is named
+ * after the current time.
+ */
 export function targetOf(path: string, now: Date): string {
   const isDirectory = existsSync(path) && statSync(path).isDirectory()
   const stamp = now.toISOString().replace(/[-:]|\.\d+/g, '')

@@ -10,8 +10,8 @@ import { SavedCollections } from './saved-collections.ts'
 interface Restored {
   readonly stored: number
   /**
-   * Number of keys that have expired by this machine's clock. They are still restored, because only the
-   * cluster's clock decides about expiry.
+   * Number of keys that have expired according to this machine's clock. They are restored anyway, because
+   * only the cluster's clock decides about expiry.
    */
   readonly expired: number
 }

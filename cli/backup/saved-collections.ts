@@ -19,9 +19,9 @@ const isMember = (part: Part): part is MemberPart => part.type !== null
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
- * Converts the items of one chain in a backup to the records that `import` stores. Items arrive in key order.
- * So the markers of deleted collections (tombstones) come before all collection members, and the members of
- * each collection are adjacent.
+ * Converts the items of one chain in a backup to the records that `import` stores. The items arrive in key
+ * order. In that order, the markers of deleted collections (tombstones) come before all collection members,
+ * and the members of each collection are adjacent.
  */
 export class SavedCollections {
   /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */

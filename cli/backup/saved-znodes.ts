@@ -115,7 +115,8 @@ async function restoreZnode(
   const data = Buffer.from(text, 'base64')
   const stat = await client.exists(path)
   if (stat !== null && !overwrite) return 'kept'
-  // The cluster's own znodes get our session's ACL, which is based on the cluster's current secret.
+  // Catenary's own znodes do not get their saved access list (ACL). They get our session's ACL, which is
+  // based on the cluster's current secret.
   const isOwn = isInTree(path)
   if (stat === null) {
     const list = isOwn ? {} : { acl }
@@ -130,9 +131,9 @@ async function restoreZnode(
 }
 
 /**
- * Writes a znode `times` times, because that is the only way to raise its version to the saved one. The
- * writes are grouped into transactions. The last write of each holds the data, so no reader sees the znode
- * empty.
+ * Writes a znode `times` times, because that is the only way to raise its version to the one in the backup.
+ * The writes are grouped into transactions. The last write of each transaction holds the data, so no reader
+ * sees the znode empty.
  */
 async function write(
   client: CoordinatorClient,

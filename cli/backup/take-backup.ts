@@ -162,8 +162,8 @@ interface Source {
 }
 
 /**
- * Lists the servers to copy a chain from, the tail first: writes reach it last, and no other member waits for
- * it.
+ * Lists the servers from which a chain can be copied. The tail comes first, because writes reach the tail
+ * last, so no other member waits for it.
  */
 export function sourcesOf({ chains, servers }: BackedUp, chain: string): Source[] {
   const config = chains.find((found) => found.chain === chain)?.config ?? null

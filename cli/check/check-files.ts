@@ -13,7 +13,7 @@ import { SearchProgress } from './search-progress.ts'
 import { jsonOf, verdictLines } from './verdict-text.ts'
 
 interface CheckFilesOptions {
-  /** The model to check against, or null to use the model that each file names. */
+  /** The consistency model to check the histories against, or null to use the model that each file names. */
   readonly model: ModelName | null
   readonly partition: boolean
   readonly html: string | null
@@ -90,8 +90,8 @@ async function writePage(path: string, name: string, verdict: Verdict, history: 
 }
 
 /**
- * Refuses a model that differs from the file's. The exception: a history of single keys may also be checked
- * as transactions.
+ * Refuses to check a history against another consistency model than its file names. The exception: a history
+ * of single-key operations may also be checked as transactions.
  */
 function refuseOtherModel(written: ModelName, asked: ModelName | null): void {
   if (asked === null || asked === written) return

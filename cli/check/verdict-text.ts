@@ -5,8 +5,8 @@ import type { ModelName, Operation } from '../../sim/checker/operations.ts'
 import { NOT_CHECKED, type PartVerdict, type Verdict } from '../../sim/checker/verdict.ts'
 
 /**
- * A history is checked in independent parts. This many of the parts that were not found linearizable are
- * printed in detail.
+ * A history is checked in independent parts. If some parts were not found linearizable, at most this many of
+ * them are printed in detail.
  */
 const PARTS_MAX = 5
 /** The maximum number of operations that are printed for one part of a history. */

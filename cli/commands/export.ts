@@ -127,8 +127,8 @@ function openTarget(file: string, overwrite: boolean): Promise<WriteStream> {
   const stream = createWriteStream(file, { flags: overwrite ? 'w' : 'wx' })
   return new Promise((resolve, reject) => {
     stream.once('open', (fd) => {
-      // An overwritten file keeps its old permissions, which may be too open. Do not change those of a
-      // terminal or a pipe.
+      // An overwritten file keeps its old permissions, which may let other users read it. So restrict them,
+      // unless the target is a terminal or a pipe.
       if (fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
       resolve(stream)
     })

@@ -9,7 +9,7 @@ import { fail, Lines } from '../output.ts'
 import { jsonBytes } from '../records/json-records.ts'
 import { jsonOption, storeOptions, withStore } from '../store.ts'
 
-/** The number of keys that fit into one command, however long they are. */
+/** The number of keys that fit into one command, even if every key has the maximum length. */
 const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX
 
 /** Options for the freshness of a read, and for the replica that answers it. */

@@ -51,13 +51,13 @@ export const importCommand = command({
     const source = await openInput(args.file, HEADER_BYTES)
     const run = { source, outstandingMax, fromLine, skipBad: args['skip-bad'] }
     try {
-      // Also check the file name, so that an RDB file truncated in its first bytes is not read as an empty
-      // text file.
+      // Also check the file name. An RDB file that was cut off within its first bytes has no recognizable
+      // header, and would otherwise be read as an empty text file.
       if (isRdb(source.first) || args.file.endsWith('.rdb')) {
         const { name } = source
         const fd = source.file?.fd ?? (await keepInFile(source.chunks))
-        // Check the file before connecting. The check may block for minutes, and a client could not answer
-        // its servers meanwhile.
+        // Check the file before connecting. The check may block this process for minutes, and during that
+        // time an open connection could not answer the servers.
         const records = checkRdb({ fd, name }, { database, fromKey: fromLine })
         await withStore(args, (client) => importRdb(client, records, { name, ...run }))
       } else if (database === null) await withStore(args, (client) => importAll(client, run))

@@ -51,7 +51,10 @@ export const putCommand = command({
   },
 })
 
-/** Reads a stream, but stops soon after the limit, because the store would refuse the rest. */
+/**
+ * Reads a value from a stream. Stops as soon as it exceeds the maximum value size, because the store will
+ * refuse it anyway.
+ */
 async function readAll(stream: AsyncIterable<Buffer>): Promise<Buffer> {
   const chunks: Buffer[] = []
   let length = 0

@@ -59,7 +59,8 @@ export const simCommand = command({
   handler: async (argv) => {
     const choice = toChoice(argv)
     refuseRedisWithoutChecks(choice.options)
-    // Load the simulator only here, because data servers start with the same program.
+    // Load the simulator only when it is needed, because data servers are started with the same `catenary`
+    // program and do not need it.
     if (argv.seed === undefined) {
       const { simulateMany } = await import('../sim/many.ts')
       return simulateMany(toAmount(argv), choice)

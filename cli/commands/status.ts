@@ -73,7 +73,7 @@ async function watch(args: Arguments): Promise<void> {
   process.exit(0) // do not wait for a pending status request
 }
 
-/** Adds what the coordinators say about the chains if no server answers. */
+/** Extends the error that no server answered with the chain manager's notes about the chains. */
 async function explained(args: StatusArguments, error: Error): Promise<Error> {
   const notes = await withEnsemble(args, readClusterTree).then(
     (tree) => noteLines(tree.notes),

@@ -92,7 +92,7 @@ async function carryOut(run: {
   const { plan, present, store, out, data, asked } = run
   say(`results and report: ${out} (kept after each point; Ctrl-C stops cleanly, --resume goes on)`)
   const signal = abortOnSignal()
-  setMaxListeners(0, signal) // each load process listens to it, and there are hundreds
+  setMaxListeners(0, signal) // each of the hundreds of load processes adds a listener
   const progress = new ProgressBar({ ...present, rounds: plan.rounds })
   try {
     const tools = runnerTools(data)

@@ -12,7 +12,10 @@ export interface GrowthReport {
 
 const CALM_MS = 2000
 
-/** Starts the spare server, and runs the clients at full speed, so that their throughput is meaningful. */
+/**
+ * Grows the demo's cluster onto the spare server. The clients run at full speed meanwhile, so that their
+ * measured throughput is meaningful.
+ */
 export async function grow(
   cluster: LocalCluster,
   load: Load,

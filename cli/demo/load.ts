@@ -25,7 +25,10 @@ interface Counter {
   unknown: number
 }
 
-/** One reader and one writer together start one operation per this interval. */
+/**
+ * The demo's workers come in pairs of a reader and a writer. Each pair starts one operation per this
+ * interval.
+ */
 const PAIR_INTERVAL_MS = 8
 
 export class Load {
@@ -56,8 +59,8 @@ export class Load {
 
   /**
    * Sets the fraction of operations that are reads, to 0.95 or 0.5. Readers and writers are separate workers,
-   * so that reads visibly continue while writes are blocked. Each worker starts operations at fixed
-   * intervals, and skips those that it has missed.
+   * so that the demo can show that reads continue while writes are blocked. Each worker starts operations at
+   * fixed intervals, and does not catch up after a delay.
    */
   set readShare(share: number) {
     this.#readShare = share

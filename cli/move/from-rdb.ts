@@ -14,7 +14,10 @@ interface Options {
   readonly skipBad: boolean
 }
 
-/** The import yields after this many keys, so that signals are handled even if no key has to be stored. */
+/**
+ * The import yields to the event loop after this many keys, so that Ctrl-C works even while it only skips
+ * keys.
+ */
 const KEYS_PER_PAUSE = 1000
 
 const FATES: readonly (readonly [Fate, string])[] = [

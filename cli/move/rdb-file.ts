@@ -9,10 +9,10 @@ import { RdbError } from '../../redis/rdb/rdb-error.ts'
 const CHUNK_BYTES = 256 * 1024
 
 /**
- * Reads an open file from its beginning, piece by piece. The caller may keep the bytes that it takes.
+ * Reads an open RDB file from its beginning, piece by piece. The caller may keep the returned bytes.
  *
- * The check and the import read the same open file, because Redis may meanwhile replace the file at that
- * path.
+ * An import reads the file twice: to check it, and to store its keys. It takes a file descriptor instead of a
+ * path, because Redis may replace the file at that path between the two passes.
  */
 export class RdbFile implements RdbSource {
   readonly #fd: number
@@ -65,8 +65,8 @@ export class RdbFile implements RdbSource {
 }
 
 /**
- * Copies a stream into a temporary file, so that it can be read twice. The file is unlinked at once, so no
- * copy of the data stays behind, however this process ends.
+ * Copies a stream into a temporary file, so that it can be read twice. The file is unlinked immediately, so
+ * no copy of the data stays on disk, even if this process is killed.
  *
  * @returns the open file.
  */

@@ -39,11 +39,13 @@ interface Step {
 export class RdbRecords {
   readonly #fd: number
   readonly #selection: Selection
-  /** One fixed time, so that both passes agree on which keys have expired. */
+  /**
+   * The current time is read only once, so that both passes over the file agree on which keys have expired.
+   */
   readonly #nowMs = Date.now()
   /**
-   * Why each refused collection cannot be stored, by key number. The first pass finds this out from their
-   * members.
+   * The reason why a collection cannot be stored, by the position of its key in the file. The first pass over
+   * the file finds these reasons when it checks the members.
    */
   readonly #refusedCollections = new Map<number, string>()
   /** For each Redis database, how many of its keys are stored, expired, refused or unwanted. */

@@ -15,7 +15,7 @@ import { StreamCheck } from './stream-check.ts'
 
 interface NatsGatewayOptions {
   readonly client: Client
-  /** A URL for `parseNatsUrl`. */
+  /** The URL of the NATS broker, in the format that `parseNatsUrl` reads. */
   readonly url: string
   readonly cluster: string
   readonly version: string
@@ -30,7 +30,7 @@ interface NatsGatewayOptions {
 export interface NatsGatewayStatus {
   /** Whether the gateway has a connection to the broker. */
   readonly connected: boolean
-  /** Number of requests without an answer. */
+  /** Number of requests that are still being processed. */
   readonly atWork: number
   readonly answered: number
   /** Number of requests that were answered with an error. */
@@ -46,8 +46,8 @@ export interface NatsGateway {
 /** Maximum number of requests in progress. Further requests are answered with OVERLOADED. */
 const AT_WORK_MAX = 1024
 /**
- * Maximum number of `changes` requests that wait at a time. They must leave room for requests that are
- * answered at once.
+ * Maximum number of `changes` requests that may wait for a change at the same time. It is below
+ * `AT_WORK_MAX`, to leave room for other requests.
  */
 const WAITING_MAX = AT_WORK_MAX / 2
 /** HTTP status codes, which tools show beside the message. */

@@ -95,7 +95,10 @@ export const ENDPOINTS: Readonly<Record<string, Endpoint>> = {
   },
 }
 
-/** Reads one page of the changefeed. A client that loses the answer asks again from the same positions. */
+/**
+ * Reads one page of the change feed. If the reply is lost, the client can repeat the request with the same
+ * log positions.
+ */
 async function changes(client: Client, request: Json): Promise<Reply> {
   const from = request['from']
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
@@ -110,8 +113,8 @@ async function changes(client: Client, request: Json): Promise<Reply> {
   const waited = new Promise((resolve) => {
     enough = setTimeout(resolve, Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
   })
-  // A gateway that cannot reach the chains must not answer "no changes". So run a scan first, which fails
-  // unless every chain answers.
+  // A gateway that cannot reach the chains must not answer "no changes". So before it gives that answer, it
+  // runs a scan, which fails unless every chain answers.
   const reached = waited.then(() => client.scan({ prefix, pageSize: 1 }).next())
   try {
     const next = watch.ready().then(() => watch.nextPage())
@@ -184,8 +187,8 @@ const consistency = (request: Json): { consistency?: ConsistencyOption } =>
 const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
 
 /**
- * Reads a request. It refuses a field that would be ignored, because a misspelt condition must not become a
- * write without a condition.
+ * Parses a request, and refuses any field that would be ignored. Otherwise a write with a misspelt condition
+ * would be executed unconditionally.
  *
  * @throws {StoreError} `BAD_ARGUMENT`.
  */

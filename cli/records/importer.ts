@@ -11,7 +11,8 @@ interface ImportLimits {
   /** Number of records that may wait for an answer. */
   readonly outstandingMax: number
   /**
-   * Maximum total size of the outstanding keys and values. It is below the client's limit. Default: 16 MiB.
+   * Maximum total size of the keys and values in flight. It is below the client library's own limit. Default:
+   * 16 MiB.
    */
   readonly outstandingBytesMax?: number
   /** The word for one record in messages. Default: line. */
@@ -64,7 +65,7 @@ interface Taken {
 export class Importer {
   readonly #client: Store
   readonly #limits: ImportLimits
-  /** The lines of the records that wait for an answer, by key, the oldest first. */
+  /** For each key with a write in flight, the input line of that record. The oldest comes first. */
   readonly #keys = new ShortLivedMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #growing = new Map<string | null, Taken[]>()

@@ -11,7 +11,8 @@ export function jsonBytes(name: string, bytes: Uint8Array): Record<string, strin
 
 /** Decodes base64 strictly. Node's decoder skips invalid characters, so a corrupt value would be stored. */
 export function fromBase64(text: string): Buffer | null {
-  // A pattern that repeats a group would overflow the stack for a large value.
+  // Check the length separately. A regular expression that repeats a group of four characters would overflow
+  // the stack for a large value.
   return text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? Buffer.from(text, 'base64') : null
 }
 

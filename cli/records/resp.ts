@@ -7,8 +7,8 @@ import type { ImportRecord } from './record.ts'
 /** Converts records to Redis commands, one record at a time. It remembers which database is selected. */
 export class RespCommands {
   /**
-   * The selected database. The first record always selects one, because the reader may not start in database
-   * 0.
+   * The selected database. The output always begins with SELECT, because the connection that replays it may
+   * not start in database 0.
    */
   #selected: string | null = null
 
@@ -22,8 +22,8 @@ export class RespCommands {
 }
 
 /**
- * Ends an export that has failed. No server knows this command, so `redis-cli --pipe` fails, too. Otherwise
- * the exit status of the pipeline would say that all keys have arrived.
+ * The command that is written at the end of a failed export. No server knows it, so `redis-cli --pipe` fails
+ * too. Otherwise the shell pipeline would report success although keys are missing.
  */
 export const RESP_FAILURE = request(['CATENARY-EXPORT-IS-INCOMPLETE'])
 

@@ -62,7 +62,10 @@ export async function askServers(
   }
 }
 
-/** Encodes the two requests anew for each server, because the transport keeps the buffer that it is given. */
+/**
+ * Encodes a status request and a cluster map request. Each server needs its own copy, because the transport
+ * keeps the buffer that it is given.
+ */
 const requests = () =>
   encodeClientBatch([
     { type: 'status-request', call: 1 },

@@ -44,8 +44,8 @@ export async function hearUnled(args: StoreArguments, addresses: readonly string
     for (const { server, leaseMs } of leased) {
       const endsMs = performance.now() + leaseMs
       const before = ends.get(server) ?? endsMs
-      // A lease that now ends later than before was renewed. Tolerate a small difference, because a slow
-      // answer also makes a lease seem to end later.
+      // If a server's lease now ends later than in its earlier answer, the lease was renewed. Tolerate a
+      // small difference, because a slow answer also makes a lease seem to end later.
       if (endsMs > before + SLOW_ANSWER_MS)
         throw new Error(
           `${server} has a lease that is renewed: coordinators of this cluster are alive. If they are to be given up, stop them first`,

@@ -19,10 +19,10 @@ import { splitList } from '../options.ts'
 import { hearUnled, newestOf, type RecoverArguments } from './from-servers.ts'
 
 /**
- * Writes the data servers' newer chain configurations into the surviving coordinator's znodes, before it
- * starts again. The lost coordinators may have committed configurations that this one lacks. Without them,
- * the chain manager would use their epoch numbers a second time. If the znodes describe no cluster, nothing
- * is changed.
+ * Writes the data servers' newer chain configurations into the surviving coordinator's znodes, before that
+ * coordinator starts again. The lost coordinators may have committed configurations that the survivor lacks,
+ * and the chain manager must not reuse their epoch numbers. If the znodes describe no cluster, nothing is
+ * changed.
  */
 export async function reviseTree(tree: StoppedTree, args: RecoverArguments): Promise<void> {
   const options = clusterOptionsFromJson(tree.read(PATHS.cluster) ?? '')

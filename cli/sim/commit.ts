@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { packageVersion } from '../../runtime/package-version.ts'
 
 /**
- * Returns the git commit of the running code, marked if files have changed since. Without git, returns the
- * package version.
+ * Returns the git commit of the running code, followed by "and changes" if there are uncommitted changes.
+ * Without git, returns the package version.
  */
 export function codeVersion(): string {
   const git = (...words: string[]) =>

@@ -40,7 +40,7 @@ interface Range {
   readonly last: number
 }
 
-/** Reads the arguments from `index` on: start, end, and whether they count bytes or bits. */
+/** Parses a range from the arguments at `index`: its start, its end, and its unit (BYTE or BIT). */
 function rangeOf(args: Args, index: number, bytes: number): Range {
   if (args.count <= index) return { first: 0, last: bytes * 8 - 1 }
   const start = integer(args, index)
@@ -49,7 +49,8 @@ function rangeOf(args: Args, index: number, bytes: number): Range {
   const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
   const end = args.count > index + 1 ? integer(args, index + 1) : size - 1
   const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
-  // Only BITCOUNT compares start and end before they are clamped to the length of the value.
+  // BITCOUNT treats the range as empty if both ends are negative and start is after end. It checks this
+  // before they are clamped to the length of the value; BITPOS does not.
   if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
   return { first: position(start) * bits, last: (Math.min(position(end), size - 1) + 1) * bits - 1 }
 }

@@ -6,8 +6,8 @@ import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 
 /**
- * The largest table that LCS computes: the product of the lengths of the two values. It keeps the time for
- * which other clients wait below about 10 ms.
+ * The maximum number of cells in the table that LCS computes, which is the product of the lengths of the two
+ * values. With this limit, other clients wait at most about 10 ms.
  */
 const CELLS_MAX = 4 * 1024 * 1024
 /** The number of table cells that can be computed in the time of one key lookup. */
@@ -52,7 +52,10 @@ function table(a: Uint8Array, b: Uint8Array): Uint32Array {
   return cells
 }
 
-/** Walks from the end to the beginning, and finds the subsequence and the ranges that it consists of. */
+/**
+ * Walks backwards through the table `cells`, and returns the longest common subsequence and its matching
+ * ranges.
+ */
 function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
   const width = b.length + 1
   let [i, j, at] = [a.length, b.length, cells[a.length * width + b.length] as number]

@@ -118,8 +118,9 @@ async function findAnchor(
 }
 
 /**
- * Finds the position at which a scan continues. If another server answered the last page and the next key has
- * been deleted, the scan restarts. It then returns some keys twice, which SCAN allows, but misses none.
+ * Finds the position at which a SCAN continues. The scan restarts if another server answered the previous
+ * page, and the key that the cursor points to has been deleted. It then returns some keys twice, which SCAN
+ * allows, but misses none.
  */
 async function positionOf(session: RedisSession, cursor: string, cursors: Cursors): Promise<ScanPosition> {
   const shown = shownSlots(session)
@@ -174,7 +175,7 @@ const sayPage =
     reply.texts(shown)
   }
 
-/** Picks a random key among the first ones. */
+/** Implements RANDOMKEY. It picks only among the first `PAGE_KEYS` keys. */
 async function randomKey(session: RedisSession): Promise<Answer> {
   const first = await firstOf(databaseKeys(session, { slots: shownSlots(session) }), PAGE_KEYS)
   const picked = first[Math.floor(session.listener.ports.rng.next() * first.length)]

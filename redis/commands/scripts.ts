@@ -33,8 +33,8 @@ function keysGiven(args: Args): Key[] {
 }
 
 /**
- * Returns a script's KEYS without empty strings, because the store has no empty key. The library
- * django-cacheops passes an empty prefix as one of the KEYS.
+ * Returns a script's KEYS, leaving out empty strings, because an empty key cannot exist in the store. The
+ * library django-cacheops passes an empty prefix as one of the KEYS.
  */
 const keysDeclared = (args: Args): Key[] => keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
 

@@ -118,7 +118,10 @@ const BASE = { flags: ['loading', 'stale'], group: 'server' } as const
 const FAST = { flags: ['loading', 'stale', 'fast'], group: 'server', arity: 1 } as const
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'], group: 'server' } as const
 
-/** Creates a blocking list command that is always refused, so that a job queue library fails at startup. */
+/**
+ * Creates a stub for a blocking list command such as BLPOP, which is not supported. The stub always refuses,
+ * so that a job queue library that needs the command fails at startup.
+ */
 const blocking = (name: string): SessionCommand => ({
   name,
   arity: -3,

@@ -107,7 +107,10 @@ const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
 /** The units of work that are counted for sorting and returning one member of the result. */
 const COST_OF_SORTED = 2
 
-/** Combines sorted sets. The argument at index `at` gives their number. Plain sets are allowed among them. */
+/**
+ * Computes the union, intersection or difference of sorted sets. Plain sets are allowed too. The argument at
+ * index `at` is the number of sets.
+ */
 function combineSorted(
   space: Space,
   args: Args,

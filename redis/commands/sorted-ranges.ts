@@ -17,7 +17,7 @@ const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
 interface Form {
   readonly type?: RangeType
   readonly isReverse?: boolean
-  /** Position of the key that is read. */
+  /** The index of the argument that names the sorted set to read. */
   readonly source: 1 | 2
 }
 

@@ -87,8 +87,8 @@ function setTracking(session: RedisSession, args: Args, reply: ReplyWriter): voi
 }
 
 /**
- * Makes CLIENT TRACKING ON wait until the change feed has started, so that the client's first reads need not
- * be invalidated.
+ * Implements CLIENT TRACKING. With ON, it first waits until the change feed has started. Otherwise the
+ * client's first reads would have to be invalidated immediately.
  */
 const track: Serve = (session, args, reply, mayWait) => {
   const begun = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null

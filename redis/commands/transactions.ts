@@ -60,8 +60,8 @@ function exec(session: RedisSession): void {
   multi.clear()
   if (isSpoilt) throw new ReplyError(EXEC_ABORT)
   refuseWhatHasChanged(session, calls)
-  // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs SCRIPT LOAD only after the commands on
-  // keys, but an EVALSHA among those may already need the script.
+  // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
+  // LOAD, but an EVALSHA in the same transaction may already need the script.
   for (const { command, args } of calls)
     if (command.serve !== undefined) command.remember?.(args, session.listener.host.scripts)
   session.pipeline.addTransaction({

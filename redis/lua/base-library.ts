@@ -115,8 +115,8 @@ const fractionAndExponent =
   }
 
 /**
- * Implements `getmetatable`. It returns nil for libraries, and a fresh copy of the shared metatable for
- * strings.
+ * Implements `getmetatable`. For a library table it returns nil. For a string it returns a new copy of the
+ * metatable that all strings share.
  */
 function getMetatable(lua: Machine, sealed: SealedTables, ofLua: LuaFunction): LuaFunction {
   const { api } = lua

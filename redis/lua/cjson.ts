@@ -15,7 +15,10 @@ const SWITCH = ['off', 'on']
  * scripts.
  */
 interface JsonSettings {
-  /** Whether a table with few elements and large indices becomes an object, instead of an error. */
+  /**
+   * Whether a sparse table (few elements, large indices) is encoded as a JSON object. Otherwise it is an
+   * error.
+   */
   sparseAsObject: number
   sparseRatio: number
   sparseSafe: number
@@ -23,7 +26,10 @@ interface JsonSettings {
   decodeDepthMax: number
   precision: number
   keepBuffer: number
-  /** 0: NaN and infinity are errors; 1: they are written; 2: they become `null`. */
+  /**
+   * How NaN and infinity are encoded. 0: they are errors; 1: they are written as they are; 2: they become
+   * `null`.
+   */
   encodeInvalid: number
   decodeInvalid: number
 }

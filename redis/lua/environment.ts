@@ -72,7 +72,10 @@ export class Environment {
     api.lua_pushvalue(main, GLOBALS)
   }
 
-  /** Compiles a script. @returns its number, or the error. */
+  /**
+   * Compiles a script.
+   * @returns a reference to the compiled script in Lua's registry, or the error message.
+   */
   compile(source: string): number | string {
     const { api, main } = this.lua
     if (this.lua.compile(main, withoutShebang(source), '@user_script') === 0)

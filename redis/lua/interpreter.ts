@@ -67,8 +67,8 @@ export class Interpreter {
   }
 
   /**
-   * An exception that passes through Lua leaves the instance unusable, so the next script gets a new
-   * instance.
+   * Runs `action` in the Lua instance. A JavaScript exception that passes through Lua leaves the instance
+   * unusable, so the next script then gets a new one.
    */
   #guarded<T>(budget: TimeBudget, action: (environment: Environment) => T): T {
     this.#environment ??= new Environment(this.#options)

@@ -40,10 +40,10 @@ const timed =
 
 /**
  * Wraps a library function so that the script's timeout can interrupt it. The function must not call script
- * code or a Redis command; then an interruption can damage only this Lua instance.
+ * code or a Redis command, so that an interruption can damage only this Lua instance.
  *
- * Calls with small arguments run without the timeout. Setting it would cost many times more than the call,
- * and on a busy machine it could fire although the call is short.
+ * Calls with small arguments run without the timeout. Setting up the timeout would cost many times more than
+ * the call, and on a busy machine it could fire although the call is short.
  */
 export const interruptible =
   (lua: Machine, func: LuaFunction): LuaFunction =>

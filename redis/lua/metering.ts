@@ -37,10 +37,11 @@ const OPERAND_COUNTS = Array.from(
 )
 
 /**
- * Returns the module with a counter.
+ * Returns a copy of a WebAssembly module that counts its loop iterations and function calls.
  *
  * @param host - index of an imported function that has no parameters and returns an integer above zero.
- * @throws the module has an instruction that is not known here, such as one that copies much memory at once.
+ * @throws the module has an instruction that is not known here, such as one that copies a large block of
+ * memory.
  */
 export function metered(module: Uint8Array, host: number): Uint8Array {
   const reader = new Reader(module)

@@ -8,7 +8,10 @@ export const nodeScriptTimer: ScriptTimer = { nowMs: () => performance.now(), cp
 const CALL = new Script('work()')
 let context: Context | undefined
 
-/** Node.js starts a thread for each timeout, which takes about 70 microseconds. */
+/**
+ * Runs `work`, and interrupts it after `ms`. Each call costs about 70 microseconds extra, because Node.js
+ * starts a thread for the timeout.
+ */
 function runFor(ms: number, work: () => number): number | null {
   context ??= createContext()
   context['work'] = work

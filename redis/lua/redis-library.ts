@@ -156,7 +156,7 @@ export class RedisLibrary {
     let bytes = 0
     for (let i = 1; i <= count; i++) {
       if (lua.api.lua_type(thread, i) === TYPE.number) {
-        // Lua itself would print only 14 digits.
+        // Convert the number to text ourselves, because Lua would keep only 14 digits.
         lua.pushText(thread, printNumber(lua.api.lua_tonumber(thread, i)))
         lua.api.lua_replace(thread, i)
       }
@@ -208,14 +208,16 @@ export class RedisLibrary {
   #sha1(thread: number): number {
     const lua = this.#lua
     if (lua.api.lua_gettop(thread) !== 1) return this.#fail(thread, 'wrong number of arguments')
-    // Any other value counts as the empty string.
+    // An argument that is neither a string nor a number counts as the empty string.
     const at = lua.string(thread, 1)
     lua.checkSize(lua.stringLength)
     lua.pushText(thread, sha1(lua.buffer.subarray(at, at + lua.stringLength)))
     return 1
   }
 
-  /** Checks the arguments and writes nothing: a client must not fill the server's log. */
+  /**
+   * Implements `redis.log`. It only checks the arguments, because a client must not fill the server's log.
+   */
   #writeLog(thread: number): number {
     const { api } = this.#lua
     const count = api.lua_gettop(thread)
@@ -236,7 +238,9 @@ export class RedisLibrary {
     return 0
   }
 
-  /** Checks the argument and does nothing: every replica gets every write. */
+  /**
+   * Implements `redis.set_repl`. It only checks the argument, because every replica always gets every write.
+   */
   #setReplication(thread: number): number {
     const { api } = this.#lua
     if (api.lua_gettop(thread) !== 1) return this.#fail(thread, 'redis.set_repl() requires two arguments.')

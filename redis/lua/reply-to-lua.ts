@@ -176,6 +176,7 @@ export function pushError(lua: Machine, thread: number, text: string): void {
   const space = text.indexOf(' ')
   const code = hasCode && space > 0 ? text.slice(1, space) : 'ERR'
   const message = hasCode ? text.slice(space > 0 ? space + 1 : 1) : text
-  // Without the lookbehind, many line breaks in the middle of the text would take quadratic time.
+  // Trim line breaks at both ends. Without its lookbehind, the regular expression would take quadratic time
+  // for a text with many line breaks in the middle.
   pushField(lua, thread, 'err', `${code} ${message.replace(/^[\r\n]+|(?<![\r\n])[\r\n]+$/g, '')}`)
 }

@@ -8,8 +8,8 @@ const ALIGNMENT_DEFAULT = 8
 const INT_MAX = 2 ** 31 - 1
 
 /**
- * The size in bytes for each format letter, as on the 64-bit computers where Redis runs. For the other
- * letters, the format gives the size, or they take no space.
+ * The size in bytes for each format letter, as on the 64-bit computers where Redis runs. A letter that is not
+ * listed either takes no space, or has its size given in the format.
  */
 const SIZES: Readonly<Record<string, number>> = {
   b: 1,

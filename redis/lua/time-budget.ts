@@ -7,7 +7,10 @@ export class ScriptStopped extends ProgramStopped {}
 /** A script was interrupted because the machine gave it little CPU time. Another run may succeed. */
 export class ScriptStarved extends ScriptStopped {}
 
-/** CPU time for all scripts of one request together, with their commands. Other clients wait meanwhile. */
+/**
+ * The CPU time limit for all scripts of one request, including the Redis commands that they call. Other
+ * clients wait while the scripts run.
+ */
 const SCRIPT_MS_MAX = 90
 /** The CPU time is read this often. Most scripts end before it is read for the first time. */
 const MS_BETWEEN_READINGS = 2
@@ -21,9 +24,9 @@ export class TimeBudget {
   readonly #timer: ScriptTimer
   readonly #onUsed: (ms: number) => void
   #usedMs = 0
-  /** The CPU time at the latest reading; null before the first. */
+  /** The thread's CPU time when it was last measured, or null if it has not been measured yet. */
   #cpuMs: number | null = null
-  /** When the next reading is due; null until the first check. */
+  /** When the CPU time must be measured next, or null before the first call of `check`. */
   #readsAtMs: number | null = null
 
   /**

@@ -38,7 +38,10 @@ interface WebAssemblyApi {
 
 const { WebAssembly } = globalThis as unknown as { readonly WebAssembly: WebAssemblyApi }
 
-/** The functions of the library that are used, under their names in C. Strings are addresses. */
+/**
+ * The C names of the functions that we use from Lua's WebAssembly module. They take strings as memory
+ * addresses.
+ */
 const FUNCTIONS = [
   'malloc',
   'free',

@@ -1,12 +1,13 @@
 /**
- * Redis and Valkey share the format up to version 11. Since then, each has given its own meanings to the same
- * numbers: type 22 is a hash with expiring fields only in Valkey. So the version decides how a value is read.
+ * Redis and Valkey share the RDB format up to version 11. In later versions, the same type number can mean
+ * different things. For example, type 22 is a hash with expiring fields only in Valkey. So the version
+ * decides how a value is read.
  */
 export type Dialect = 'redis' | 'valkey'
 
-/** The version of Redis 8.8. */
+/** The RDB format version of Redis 8.8. */
 const REDIS_VERSION_MAX = 14
-/** The version of Valkey 9.0 and 9.1. */
+/** The RDB format version of Valkey 9.0 and 9.1. */
 const VALKEY_VERSION = 80
 
 /** The supported versions as text, for error messages. */

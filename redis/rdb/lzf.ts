@@ -27,7 +27,7 @@ export function unpackLzf(packed: Uint8Array, length: number): Buffer {
     if (count === 9) count += packed[from++] ?? 0
     let source = to - (control & 0x1f) * 0x100 - (packed[from++] ?? 0) - 1
     if (from > packed.length || source < 0 || to + count > length) throw damaged()
-    // The two ranges may overlap, so that each byte has to be copied by itself.
+    // Copy byte by byte, because the source and the destination may overlap.
     for (const end = to + count; to < end; ) unpacked[to++] = unpacked[source++] ?? 0
   }
   if (to !== length) throw damaged()

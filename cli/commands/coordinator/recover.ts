@@ -100,8 +100,9 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   if (id === undefined || dataPath === undefined)
     throw new UsageError('--force-new-cluster needs the --id and the --data of the coordinator that is left')
   refuseOptions(['overwrite'], 'does nothing beside --force-new-cluster')
-  // If we run as root, act as the owner of the coordinator's directory, so that it can read the files that we
-  // write. We switch back to read secrets and keys, because that account may not be allowed to read them.
+  // If we run as root, act as the owner of the coordinator's directory, so that the coordinator can read the
+  // files that we write. We switch back to root to read secrets and keys, because the owner may not be
+  // allowed to read them.
   let restoreRights = actAsOwnerOf(dataPath)
   const founded = await foundNewEnsemble({
     id,

@@ -52,7 +52,10 @@ async function watch(client: CoordinatorClient, path: string, json: boolean): Pr
   for (const stop of stops) stop()
 }
 
-/** Prints every change below a path. The data is read after the change, so it may be newer. */
+/**
+ * Prints every change of the znodes below a path. A znode's data is read after the change is reported, so the
+ * printed data may come from a later change.
+ */
 async function watchBelow(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
   const tell = (event: WatchEvent, znode: Znode | null) => {
     const time = new Date().toISOString()
