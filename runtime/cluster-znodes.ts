@@ -63,7 +63,7 @@ export const slotOrderPath = (name: string) => `${PATHS.slotOrders}/${name}`
 export const headOrderPath = (chain: string) => `${PATHS.orders}/${HEAD_ORDER}${chain}`
 export const resetPath = (chain: string) => `${chainPath(chain)}/reset`
 
-/** An order to move a head is a znode named with this prefix and the chain's id. */
+/** An operator's order to change a chain's head is a znode. Its name is this prefix plus the chain's id. */
 const HEAD_ORDER = 'head-'
 const BALANCE_ORDER = 'balance'
 export const BALANCE_ORDER_PATH = `${PATHS.orders}/${BALANCE_ORDER}`
@@ -91,9 +91,9 @@ const anyServer = v.pipe(v.string(), v.transform(asServerId))
 const anyChain = v.pipe(v.string(), v.transform(asChainId))
 
 /**
- * Parses `/catenary/chains/<chain>`. Returns null if it is not a configuration of that chain. Also returns
- * null if no member serves, unless the chain is marked as removed. The manager never writes such a
- * configuration, and obeying it would stop the chain permanently (ARCHITECTURE §4).
+ * Parses `/catenary/chains/<chain>`. Returns null if it is not a configuration of that chain. A configuration
+ * without a serving member also gives null, unless the chain is marked as removed. The manager never writes
+ * one, and obeying it would stop the chain permanently (ARCHITECTURE §4).
  */
 export function chainFromJson(chain: ChainId, json: string): ChainConfig | null {
   const config = configFromJson(json)
@@ -126,7 +126,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObject({
   server: serverId,
   clusterId: ifValid(v.string()),
   incarnation,
-  // Every reader dials this address, so reject a host or port that a socket would not accept.
+  // Other processes connect to this address, so reject a host or port that a socket would not accept.
   host: v.pipe(v.string(), v.nonEmpty()),
   port,
   httpPort: v.fallback(count, 0),

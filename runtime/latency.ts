@@ -44,7 +44,7 @@ export class Latency {
   }
 }
 
-/** Like `Latency`, with percentiles. It always takes 2 KiB. */
+/** Like `Latency`, but also gives percentiles. It takes 2 KiB of memory, however many samples it has. */
 export class LatencyHistogram extends Latency {
   readonly #buckets = new Uint32Array(BUCKETS)
 

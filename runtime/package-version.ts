@@ -17,7 +17,7 @@ function readVersion(): string {
       const { name, version } = JSON.parse(readFileSync(new URL(path, import.meta.url), 'utf8'))
       if (name === 'catenary') return version
     } catch {
-      // only one of the two paths exists
+      // the file is not at this path, so try the other one
     }
   }
   return 'unknown'

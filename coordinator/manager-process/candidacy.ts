@@ -19,8 +19,8 @@ interface CandidacyOptions {
 export class Candidacy {
   readonly #options: CandidacyOptions
   /**
-   * The election znode that we hold, or the error that ended the election. Null if this manager is not a
-   * candidate.
+   * Our state in the election of the leading manager: the znode that we hold as the leader, `'waiting'`, or
+   * the error that ended the election. Null if this manager is not a candidate.
    */
   #state: HeldZnode | CoordinatorError | 'waiting' | null = null
   #hasFailed = false

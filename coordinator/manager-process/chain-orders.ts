@@ -48,7 +48,8 @@ export async function orderChains(client: CoordinatorClient, count: number): Pro
 }
 
 /**
- * Chooses `count` chains. It prefers chains that have slots, then older chains. New chains get unused names.
+ * Chooses the `count` chains that the cluster is to have. It prefers chains that own hash slots, then older
+ * chains. New chains get unused names.
  */
 function chooseChains(
   { chainCount }: ClusterOptions,

@@ -1,15 +1,15 @@
 /**
- * Restricts the ACLs (access control lists) of the cluster's znodes. This is needed when a running cluster
- * gets a secret, because until then every client could write them.
+ * Restricts the ACLs (access control lists) of the cluster's znodes. This is needed when an operator gives a
+ * running cluster its first shared secret. Until then, every client could write those znodes.
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 
 interface ClosedTree {
-  /** Number of znodes whose ACL was changed, because it gave access to other clients. */
+  /** Number of znodes whose ACL we replaced, because the old ACL gave access to other clients. */
   readonly closed: number
-  /** Znodes whose ACL could not be changed, because it denies this client. */
+  /** Znodes whose ACL we could not replace, because our session lacks the permission. */
   readonly refused: readonly string[]
 }
 

@@ -52,8 +52,8 @@ export async function ensureFolders(client: CoordinatorClient): Promise<void> {
 }
 
 /**
- * Changes the options of a cluster while it serves. Manager and servers watch the znode, so they follow at
- * once. Fields that this version does not know stay as they are.
+ * Changes the options of a running cluster. The manager and the servers watch the znode, so they apply the
+ * change immediately. Fields that this release does not know are kept.
  *
  * @param change - computes the new values from the present ones. It may be called several times. Steps that
  * it adds to `more` run in the same transaction.

@@ -64,19 +64,22 @@ interface ManagerPorts extends ControlPorts {
 }
 
 export interface Manager {
-  /** Stops the manager and gives up the leadership at once, so that the next candidate takes over. */
+  /** Stops this manager. It gives up the leadership immediately, so that a standby manager takes over. */
   stop(): Promise<void>
   status(): ManagerStatus
 }
 
 const ROUND_EVERY_MS = 250
 /**
- * While the manager waits for no timeout, it plans this many times less often. A change of a znode still
- * wakes it at once, through a watch.
+ * An idle manager (one that has no timer running) plans only once in this many intervals of `roundEveryMs`. A
+ * change of a znode still wakes it immediately, through a watch.
  */
 const REST_ROUNDS = 20
 
-/** Pause before opening a new session, after the last one reached the coordinators of another cluster. */
+/**
+ * If a session turns out to be with the coordinators of another cluster, the manager waits this long before
+ * it opens a new session.
+ */
 const OTHER_CLUSTER_MS = 1000
 
 /** Maximum number of paths in the log line that lists the znodes whose ACL we could not change. */
@@ -228,7 +231,7 @@ export class ManagerLoop implements Manager {
       term.notes = null
       this.#waiting = []
       this.#misplaced = []
-      return 'something changes' // a watch reports when the previous candidate leaves
+      return 'something changes' // a watch fires when the manager ahead of us in the election leaves
     }
     if (!term.office) {
       // The previous manager's writes may not have reached our coordinator yet.
@@ -290,8 +293,8 @@ export class ManagerLoop implements Manager {
 
   /**
    * Reads the cluster's options, or creates them if they do not exist. A manager that has already seen a
-   * cluster never creates another one. The reason: coordinators may come back without their data. A new
-   * cluster could then place its chains on empty servers, before the servers with the data have reconnected.
+   * cluster never creates another one. If the coordinators restarted without their data, a new cluster could
+   * place its chains on empty servers, before the servers with the data have reconnected.
    */
   async #findCluster(term: Term): Promise<FoundCluster | null> {
     let hasChanged = false // the watch may fire while this method is still running
@@ -333,8 +336,8 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Closes a session with another cluster's coordinators, where we have written nothing. The next session may
-   * reach our own coordinators at another address.
+   * Closes our session, because it is with the coordinators of another cluster. We have written nothing
+   * there. The next session may use another address, and reach our own coordinators.
    */
   async #leaveOtherCluster(known: string, other: string): Promise<null> {
     this.#complain(

@@ -19,8 +19,8 @@ export async function startManagerProcess(
     /** The secret of the cluster. Default: null, no secret. */
     readonly secret?: ClusterSecret | null
     /**
-     * The previous secret. It gives access to the tree until this process's manager has changed the ACLs to
-     * the new secret. Default: null.
+     * The cluster's previous secret, during a change of the secret. It gives access to the znodes until this
+     * process's manager has changed their ACLs to the new secret. Default: null.
      */
     readonly formerSecret?: ClusterSecret | null
     /** TLS files for the http listener. Default: null, no encryption. */

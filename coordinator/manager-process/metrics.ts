@@ -1,4 +1,6 @@
-/** The metrics of a manager, in a process of its own or in that of a coordinator. */
+/**
+ * The metrics of a chain manager. The manager may run in its own process or inside a coordinator's process.
+ */
 
 import { counter, type Family, gauge, MetricPage } from '../../runtime/metrics/metric-page.ts'
 import type { ManagerStatus } from './status.ts'

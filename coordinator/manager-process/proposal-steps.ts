@@ -16,7 +16,7 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
   const textOf = (one: ChainConfig) => JSON.stringify({ ...one, clusterId: options.clusterId, reason })
   const json = textOf(config)
   // Also check the version of the cluster's znode. Checking only the chain's znode is not enough: if all
-  // znodes were lost and created again, it may have reached the same version by chance.
+  // znodes were lost and created again, the new chain znode may have the old one's version by chance.
   const steps: MultiStep[] = [{ type: 'check', path: PATHS.cluster, version }]
   if (expectedVersion === -1)
     steps.push({ type: 'create', path, data: json }, { type: 'create', path: syncedPath(chain), data: null })

@@ -12,11 +12,14 @@ import { closeTree } from './close-tree.ts'
 const QUOTAS = '/zookeeper/quota'
 export const CLUSTER_QUOTA = `${QUOTAS}/catenary`
 /**
- * Name of a child that protects our quota znode. Any client may delete children of `/zookeeper/quota`, but
- * not one that has a child itself.
+ * Name of a dummy child that keeps other clients from deleting the znode `CLUSTER_QUOTA`. Any client may
+ * delete a child of `/zookeeper/quota`, but ZooKeeper never deletes a znode that has children.
  */
 const KEPT = 'kept'
-/** Number of attempts. Another client may delete our quota znode before we have created its child. */
+/**
+ * Maximum number of attempts to protect the znode `CLUSTER_QUOTA`. An attempt fails if another client deletes
+ * that znode before we have created its child `KEPT`.
+ */
 const TRIES_MAX = 20
 
 interface GuardedQuota {

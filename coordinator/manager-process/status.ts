@@ -1,4 +1,7 @@
-/** What a manager says about itself, in a process of its own or in that of a coordinator. */
+/**
+ * The status that a chain manager reports. The manager may run in its own process or inside a coordinator's
+ * process.
+ */
 import * as v from 'valibot'
 import { clusterOptionsSchema } from '../../protocol/cluster.ts'
 import type { Parsed } from '../../protocol/json.ts'

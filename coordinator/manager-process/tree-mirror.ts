@@ -120,7 +120,7 @@ export class TreeMirror {
       this.#read(chainPath(chain)),
       this.#read(resetPath(chain), 'also when missing'),
     ])
-    if (!config) return null // deleted since the list was made
+    if (!config) return null // the chain was deleted after we listed the chains
     return {
       ...this.#saidBy(config, (json) => ({ config: chainFromJson(chain, json), owner: ownerFromJson(json) })),
       dataVersion: config.stat.version,
@@ -138,8 +138,8 @@ export class TreeMirror {
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
       const registration = znode ? this.#saidBy(znode, registrationFromJson) : null
-      // Ignore a registration that names another server than its znode does. Otherwise that other server
-      // would be counted twice.
+      // Ignore a registration whose server id differs from the name of its znode. Otherwise the server with
+      // that id would be counted twice.
       if (registration?.server !== id) continue
       servers.set(registration.server, registration)
       if (znode && znode.stat.mzxid < (this.#lastMoveZxid ?? 0)) silent.add(registration.server)
@@ -227,8 +227,8 @@ export class TreeMirror {
   }
 
   /**
-   * Reads a znode and watches it. A missing znode is read again each time, unless its creation is watched
-   * too.
+   * Reads a znode and sets a watch on it. If the znode is missing, every call asks the coordinator again,
+   * unless `watched` is `'also when missing'`.
    */
   async #read(
     path: string,

@@ -88,8 +88,8 @@ export async function writeTree(
     return written
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
-    // The manager of the new coordinators has just created a cluster, as it does when it is elected. That
-    // cluster is still empty, so write over it.
+    // While we were restoring the znodes, a newly elected manager found no cluster and created one. That
+    // cluster is still empty, so overwrite it.
     return writeTree(client, await readOldTree(client), { options, configurations })
   }
 }

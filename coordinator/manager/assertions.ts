@@ -57,8 +57,9 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
 function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const { config, pair } = proposal
   const partner = pair === undefined ? null : (view.chains.get(pair.chain)?.config ?? null)
-  // Count the moving slots as owned by the pair. After a recovery, one configuration may be from before the
-  // end of the move and the other from after it, so neither may list these slots.
+  // Count the moving hash slots as owned by the two chains of the move. After a recovery, one chain's
+  // configuration may be from before the end of the move and the other's from after it. Then neither lists
+  // these slots.
   const moving = pair === undefined ? [] : (before.moving?.slots ?? partner?.moving?.slots ?? [])
   const had = joinRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
   const has = joinRanges([...config.slots, ...(pair?.config.slots ?? [])])

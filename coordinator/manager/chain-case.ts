@@ -54,8 +54,8 @@ export const leave = ({ config }: ChainCase, member: Member, why: string): Chang
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
 /**
- * Asks a member to leave the chain, and records that it is not to blame. So it gets no backoff, and may
- * rejoin at once.
+ * Asks a healthy member to leave the chain. Unlike a member that is suspected of failure, it gets no backoff,
+ * so it may rejoin immediately.
  */
 export function release(chain: ChainCase, member: Member, why: string): Change {
   chain.state.releases.set(chain.config.chain, member.server)

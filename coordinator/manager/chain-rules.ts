@@ -108,15 +108,14 @@ function dropGone(chain: ChainCase): Change | null {
 }
 
 /**
- * Returns the members that may have died together with the missing ones, although their sessions have not
- * expired yet. While there are such members, none is dropped, because a dropped member may no longer restore
- * the chain:
+ * Returns the members that may have died together with those whose sessions have already expired. While this
+ * list is not empty, the manager drops no member, because a dropped member is not allowed to restore the
+ * chain. For example:
  * 1. n1, n2 and n3 are killed at the same moment. The session of n1 expires first.
  * 2. Without n1, the chain would be n2 -> n3, and soon n3 alone. Then only n3 could restore it.
  * 3. If all three stay in the chain, any of them can restore it, because each has every acknowledged write.
  *
- * The wait is limited: a session that lasts longer belongs to a live server that cannot update its
- * registration.
+ * The manager waits for at most two session timeouts. A session that lasts longer belongs to a live server.
  */
 function silentMembers({ view, state, config, liveServing }: ChainCase): Member[] {
   const sinceMs = state.missingSinceMs.get(config.chain) ?? view.nowMs
@@ -125,8 +124,8 @@ function silentMembers({ view, state, config, liveServing }: ChainCase): Member[
 }
 
 /**
- * If all live serving members have been asked to leave, cancels that, so that the chain keeps serving. This
- * can happen when an operator drains one member and the others then die.
+ * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps
+ * serving. This can happen when an operator asks one member to leave and the other members then die.
  */
 function keepOneStaying(chain: ChainCase): Change | null {
   const { config, liveServing } = chain
@@ -234,8 +233,8 @@ function demoteSuspect(chain: ChainCase): Change | null {
     if (!member || !isLive(view, member) || someoneLeaves(chain)) continue
     const lastDemotion = state.demotions.get(config.chain)
     const tooSoon = lastDemotion !== undefined && view.nowMs - lastDemotion < state.limits.demotionEveryMs
-    // A member that is not serving yet only delays the chain. To demote it, one other serving member is
-    // enough.
+    // Removing a serving member must leave two others serving. For a member that is not serving yet, one
+    // other is enough, because that member only delays the chain.
     const enough = othersServing(chain, member).length >= (member.serving ? 2 : 1)
     if (enough && !tooSoon) return leave(chain, member, story)
     chain.wait(

@@ -4,14 +4,14 @@ import type { ChainCase, Change } from './chain-case.ts'
 import { compareKeys, isLive } from './view.ts'
 
 /**
- * Restores a chain whose serving members are all gone, after a power cut or because the last one has
- * restarted. No member is removed while the chain is down. The first one that returns with its data continues
- * alone, as a new incarnation in a new epoch. The others rejoin behind it.
+ * Restores a chain that has lost all its serving members, for example in a power cut. No member is removed
+ * while the chain is down. The first member that restarts with its data continues alone, in a new epoch. The
+ * others rejoin behind it.
  *
- * Any serving member is safe to choose: a write committed only when *every* serving member had it on disk. So
- * the epoch on its disk may be old, because a member may have died before it saw the newest configurations.
- * But the epoch must not be *newer* than the coordinator's. That would show that the coordinator has lost
- * changes, and that its list of serving members is outdated.
+ * Any serving member is safe to choose, because a write committed only when *every* serving member had it on
+ * disk. The epoch on the member's disk may be older than the coordinators' epoch: the member may have died
+ * before it saw the newest configurations. But it must not be *newer*. That would show that the coordinators
+ * have lost changes, and that their list of serving members is outdated.
  */
 export function comeBack(chain: ChainCase): Change | null {
   const { config, view } = chain

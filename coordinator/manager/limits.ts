@@ -26,7 +26,7 @@ export interface PlannerLimits {
    * removing many members quickly.
    */
   readonly demotionEveryMs: number
-  /** A server that failed to join a chain is not tried again there before this has passed. */
+  /** After a server has failed to join a chain, it must wait this long before it may try that chain again. */
   readonly rejoinBackoffMs: number
   /**
    * A server that was asked to leave a chain because it was suspected of failure may not rejoin it for this
@@ -55,8 +55,8 @@ export interface PlannerLimits {
    */
   readonly lingerMs: number
   /**
-   * Pause between two moves of hash slots. Without it, requests that waited for the first move would
-   * immediately have to wait again, for the configuration changes of the second.
+   * Pause between two moves of hash slots. Client requests wait while a move changes the chains'
+   * configurations. Without the pause, the same requests could be delayed by two moves in a row.
    */
   readonly betweenMovesMs: number
   /** The newest protocol version that the manager knows. No chain gets a newer one. */

@@ -63,8 +63,8 @@ function observeFailures(
   for (const member of config.members) {
     const { server, leaving } = member
     if (!leaving || server === released || isDraining(view, server)) continue
-    // A suspected member that is still alive was slow, and must wait long before it rejoins. If its session
-    // has expired, it was simply dead, and gets only the short backoff.
+    // Choose how long the suspected member must wait before it rejoins. If it is still alive, it was slow,
+    // and gets the long backoff. If its session has expired, it was dead, and gets the short one.
     const isSlow = isLive(view, member)
     state.backoffs.set(`${config.chain}/${server}`, {
       untilMs: isSlow ? asMillis(view.nowMs + demotedBackoffMs) : rejoinMs,

@@ -238,8 +238,8 @@ const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
   )
 
 /**
- * Whether the server has disk space for the chain. Even a full server qualifies if it already holds the
- * chain's data, because it needs little more.
+ * Whether the server has disk space for the chain. A server with a full disk still qualifies if it already
+ * holds the chain's data, because it then needs little extra space.
  */
 const hasRoom = ({ config }: SpareSearch, { full, holds }: ServerRegistration) =>
   !full || holds[config.chain] !== undefined

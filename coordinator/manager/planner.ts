@@ -125,7 +125,7 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   const chains = [proposal?.chain, proposal?.pair?.chain]
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
   if (proposal.step === 'begin-move' && isInGrace(view, state)) return
-  // Let the change of the head finish first.
+  // If one of the two chains is changing its head, let that finish before moving hash slots.
   if (proposal.config.yielding || proposal.pair?.config.yielding) return
   if (proposal.step === 'end-move') state.moveEndedMs = view.nowMs
   if (proposal.step === 'begin-move' && view.nowMs - state.moveEndedMs < state.limits.betweenMovesMs) {

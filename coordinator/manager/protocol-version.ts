@@ -8,10 +8,11 @@ import { isSteady } from './balance.ts'
 import { type ChainCase, type Change, wantedOf } from './chain-case.ts'
 
 /**
- * Raises a chain's version when a rolling upgrade is over. `sparesFor` keeps older servers out afterwards.
+ * Raises a chain's protocol version when a rolling upgrade is over. After that, servers with an older release
+ * cannot join the chain (see `sparesFor`).
  *
- * While the last old server restarts, all registered servers are new. But that server may come back with its
- * old release, so the version is raised only if the chain has all its members.
+ * The version is raised only if the chain has all its members. It is not enough that all registered servers
+ * are upgraded: a server that is restarting is not registered, and may come back with its old release.
  */
 export function raiseProtocolVersion(chain: ChainCase): Change | null {
   const { view, state, config } = chain

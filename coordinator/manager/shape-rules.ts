@@ -46,8 +46,8 @@ export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
 
 /**
  * Makes another member the head, by order of an operator. The chain rotates (the head becomes the tail) until
- * that member is first. This waits while hash slots are moving, because the head then appends entries for the
- * other chain of the move.
+ * that member is first. No rotation starts while hash slots are moving between this chain and another,
+ * because the head then appends entries for that other chain.
  */
 // Rule: rotation-without-yielding
 export function moveHead(chain: ChainCase): Change | null {

@@ -29,8 +29,8 @@ interface SlotPlan {
   readonly proposal: Proposal | null
   readonly waiting: ChainNote | null
   /**
-   * Orders to move hash slots that can be deleted: they have been carried out, or their target chain is being
-   * removed.
+   * Operators' orders to move hash slots that are no longer needed: each has been carried out, or its target
+   * chain is being removed.
    */
   readonly done: readonly SlotOrder[]
 }
@@ -85,8 +85,9 @@ const takesSlots = ({ options }: ManagerView, { chain, removed }: ChainConfig): 
   !removed && isWanted(options, chain)
 
 /**
- * Returns an order that moves the hash slots of chains that are to be removed. They go to the remaining chain
- * with the fewest slots. This is a fallback, in case the operator's orders were lost or left out some slots.
+ * Returns an order that takes the remaining hash slots away from chains that are to be removed. The slots go
+ * to the surviving chain that has the fewest. This is a fallback, in case the operator's orders were lost or
+ * left out some slots.
  */
 function leftBehind(view: ManagerView, chains: ReadonlyMap<ChainId, Known>): SlotOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
@@ -105,8 +106,9 @@ export function whySlotsStay({ options }: ManagerView): string | null {
 
 /**
  * Returns a message if a member has not yet seen the end of the last move of hash slots, otherwise null. The
- * next move must wait for that member. The reason: a scan of all keys compares the chains' move numbers to
- * detect that it has missed keys. After a further move, it might not notice that this member is behind.
+ * next move must wait for that member. Moves are numbered, and a client that scans all keys compares these
+ * numbers to detect that it has missed moved keys. After a further move, the client might not notice that
+ * this member is behind.
  */
 function whoLags(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, last: number): string | null {
   for (const [chain, { config }] of last === 0 ? [] : chains) {
@@ -183,8 +185,9 @@ const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: Sl
   )
 
 /**
- * Sets `givenUpTo`: the version of the entry with which the chain gave the hash slots away. If the chain is
- * removed later, a watch can tell from it whether it has seen all of the chain's changes.
+ * Sets `givenUpTo` in the configuration of a chain that has given hash slots away. It is the version of the
+ * log entry that handed the slots over. If the chain is removed later, a client that watches it uses this
+ * version to tell whether it has seen all of the chain's changes.
  */
 function withGivenUpTo(view: ManagerView, from: ChainConfig, move: SlotMove): ChainConfig {
   if (lastMoveOf(from) >= move.number) return from
@@ -192,8 +195,8 @@ function withGivenUpTo(view: ManagerView, from: ChainConfig, move: SlotMove): Ch
     view.chains
       .get(move.to)
       ?.reports.find((one) => one.took?.move === move.number && one.took.epoch === from.epoch) ?? {}
-  // After a recovery, the version of the handover may be unknown. Use a huge one then, so that no watch
-  // wrongly concludes that it has seen all changes of this chain.
+  // After a recovery, we may not know the version at which the slots were handed over. Use a huge version
+  // then, so that no client wrongly concludes that it has seen all changes of this chain.
   return { ...from, givenUpTo: took?.version ?? Number.MAX_SAFE_INTEGER - 1 }
 }
 

@@ -15,8 +15,10 @@ export interface ResetOrder {
 }
 
 /**
- * When a server that an operator drains (empties of its chains) leaves each chain. `once-replaced`: when the
- * chain has enough members without it. `at-once`: as soon as any other member is serving.
+ * An operator can drain a server, which removes it from all its chains. This type says when the server leaves
+ * each chain.
+ * - `once-replaced`: when the chain has enough members without it.
+ * - `at-once`: as soon as any other member is serving.
  */
 export type DrainOrder = 'once-replaced' | 'at-once'
 
@@ -65,8 +67,9 @@ export interface ManagerView {
   readonly drains: ReadonlyMap<ServerId, DrainOrder>
   readonly orders: Orders
   /**
-   * Registered servers that may already be dead. Whenever any server registers or unregisters, all live
-   * servers renew their registrations at once. These servers have not done so since the last such event.
+   * Registered servers that may already be dead. Whenever any server registers or unregisters, every live
+   * server immediately renews its own registration. The servers in this set have not renewed theirs since the
+   * last such event.
    */
   readonly silent: ReadonlySet<ServerId>
   /** Orders to move slots, the oldest first. Absent: there are none. */
@@ -126,13 +129,16 @@ export interface Plan {
   /** Chains that have all their members, but spread over fewer failure zones than are available. */
   readonly misplaced: readonly ChainNote[]
   /**
-   * Operators' orders to reset a chain that the manager has refused. Their znodes are to be deleted, so that
-   * they are not obeyed later.
+   * Chains for which the manager has refused an operator's reset order. The znodes of these orders must be
+   * deleted, so that the orders are not obeyed later.
    */
   readonly refusedResets: readonly ChainNote[]
   /** Orders to move slots that have been carried out: their znodes are to be deleted. */
   readonly doneOrders: readonly SlotOrder[]
-  /** Orders to move a head that were carried out, or cannot be: their znodes are to be deleted. */
+  /**
+   * Chains for which an operator's order to change the head is done, or is impossible. The znodes of these
+   * orders must be deleted.
+   */
   readonly endedMoves: readonly ChainNote[]
   /** Whether the order to balance was carried out: its znode is to be deleted. */
   readonly isBalanced: boolean
@@ -142,8 +148,8 @@ export interface Plan {
 interface Backoff {
   readonly untilMs: Millis
   /**
-   * Used instead of `untilMs` while the chain has only one serving member, and may be earlier. A server that
-   * was removed on suspicion may be healthy, and the chain urgently needs a second copy of its data.
+   * Replaces `untilMs` while the chain has only one serving member. It may be earlier than `untilMs`, because
+   * such a chain urgently needs a second copy of its data, and the excluded server may be healthy after all.
    */
   readonly whileAloneMs: Millis
 }
@@ -155,8 +161,8 @@ interface Backoff {
 export interface PlannerState {
   readonly limits: PlannerLimits
   /**
-   * Tracks the wait for servers before chains are created: when the first server was seen, the number of
-   * servers, and when that number last changed.
+   * Before it creates the chains, the manager waits for servers to register. This holds the time when it saw
+   * the first server, the number of servers, and the time when that number last changed.
    */
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** When this manager last proposed to end a move of slots. */
@@ -233,7 +239,7 @@ export const newestSeen = ({ holds, seen }: ServerRegistration, chain: ChainId):
   Math.max(holds[chain]?.epoch ?? 0, seen?.[chain] ?? 0)
 
 /**
- * Whether any server has seen a newer epoch of a chain than the coordinators have. That means that the
+ * Whether any server has seen a chain epoch that is newer than the one stored at the coordinators. If so, the
  * coordinators may have lost changes.
  */
 export const isOutdated = ({ servers, chains }: ManagerView): boolean =>

@@ -29,10 +29,10 @@ const TOLERANCE = 0.1
 const HOLES_MAX = 3
 
 /**
- * Returns moves from chains above the mean to chains below it. No slot moves twice, and every move brings its
- * two chains closer together.
+ * Returns moves of hash slots from chains with more than the mean load to chains with less. No slot moves
+ * twice, and every move reduces the difference in load between its two chains.
  *
- * @param weights - one number for each slot.
+ * @param weights - the load of each slot.
  */
 export function evenWeights(
   owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
@@ -76,8 +76,8 @@ function shift(giver: Scale, taker: Scale, mean: number, weights: readonly numbe
       if (++holes > HOLES_MAX) break
       continue
     }
-    // Slots of weight 0 at the end of `taken` are dropped below. So such a slot moves only if that keeps a
-    // range contiguous.
+    // Moving a slot of weight 0 is useful only to keep a range of slots contiguous. So `count` ends at the
+    // last slot that has weight, and later slots in `taken` do not move.
     taken.push(slot)
     if (weight > 0) count = taken.length
     giver.weight -= weight

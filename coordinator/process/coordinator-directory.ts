@@ -42,8 +42,9 @@ function hasOldSessionIds({ directory, owner }: ReturnType<typeof raftWalOf>): b
     const { index, command } = record.entry
     if (command === null || decodeFounding(command) !== null || decodeMembership(command) !== null) continue
     const { session } = decodeCommand(command)
-    // Without its top byte, an old id is the index of an earlier entry, and so is below `index`. A new id
-    // holds the time in those bits, which is far greater than any index.
+    // Ignore the top byte of the session id. The rest of an old-format id is the index of an earlier log
+    // entry, so it is below `index`. The rest of a new-format id holds a timestamp, which is far greater than
+    // any index.
     if (session !== 0n && BigInt.asUintN(56, session) < index) return true
   }
   return false

@@ -43,8 +43,8 @@ interface CoordinatorProcessOptions {
   /** The secret of the cluster. Default: null, no secret and no authentication. */
   readonly secret?: ClusterSecret | null
   /**
-   * The previous secret. It gives access to the tree until this process's manager has changed the ACLs to the
-   * new secret. Default: null.
+   * The cluster's previous secret, during a change of the secret. It gives access to the znodes until this
+   * process's manager has changed their ACLs to the new secret. Default: null.
    */
   readonly formerSecret?: ClusterSecret | null
   /** TLS files for all listeners and links. Default: null, no encryption. */
@@ -82,8 +82,8 @@ export async function startCoordinatorProcess(
     logger,
     onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
   })
-  // The manager connects to the coordinators that the Raft log lists, and prefers that list to the one in the
-  // options. A coordinator that the log no longer lists may serve stale znodes.
+  // The manager connects to the coordinators that the Raft log lists, in preference to those in the options.
+  // The options may still name a coordinator that has been removed, and whose znodes are stale.
   const known = member.memberAddresses.map(addressText)
   const named = members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]

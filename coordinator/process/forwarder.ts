@@ -49,10 +49,7 @@ export class Forwarder {
   readonly #services: ForwarderServices
   /** The last known leader. Pending commands were sent to it. */
   #leadership: Leadership | null = null
-  /**
-   * True while this coordinator knows of no current leader. The previous leader may not have noticed yet that
-   * it no longer leads.
-   */
+  /** True while this coordinator knows of no current leader, for example during an election. */
   #leaderless = true
   #leads = false
   /** Commands of our clients that arrived while there was no leader. They are sent once there is one. */
@@ -107,8 +104,8 @@ export class Forwarder {
   }
 
   /**
-   * Resends the commands to open a session that may have been lost. Call it often, because the link to the
-   * leader may be back.
+   * Resends the create-session and resume-session commands that may have been lost on the way to the leader.
+   * Call it often, because the link to the leader may recover at any time.
    */
   repeatOpenings(): void {
     if (this.#lostOpenings.size === 0 || this.#leaderless || this.#leadership === null) return
@@ -198,7 +195,8 @@ export class Forwarder {
 
   onRejected(id: ProposalId): void {
     const candidate = this.#proposing[id]
-    // If no client waits, the command is our own, and we will propose it again.
+    // If no client waits for the rejected command, this coordinator created the command itself, and will
+    // propose it again.
     if (candidate === undefined || candidate.connection === 0) return
     if (candidate.from === null) this.onLost(candidate.connection)
     else this.#services.sendRejected(candidate.from, candidate.connection)
@@ -208,7 +206,7 @@ export class Forwarder {
   onApplied(command: Command): void {
     const { owner } = command
     if (owner === null || owner.member !== this.#number) return
-    if (isOpening(command) && !this.#openings.delete(owner.connection)) return // a duplicate
+    if (isOpening(command) && !this.#openings.delete(owner.connection)) return // the command was sent twice
     const count = this.#pending.get(owner.connection)
     if (count === undefined) return
     if (count === 1) this.#pending.delete(owner.connection)

@@ -6,10 +6,10 @@ const HAND_OVER_MS = 1000
 const HAND_OVER_LOOK_MS = 5
 
 /**
- * Transfers the leadership to the most up-to-date voter. An election after a timeout would take ten times as
- * long.
+ * Transfers the leadership to the most up-to-date voter. This is ten times faster than letting the followers
+ * time out and hold an election.
  *
- * @param done - called, perhaps at once, when this member no longer leads, or after one second.
+ * @param done - called when this member no longer leads, or after one second. It may be called synchronously.
  */
 export function handOver(raftHost: RaftHost, timers: Timers, done: () => void): void {
   const { role, voters } = raftHost.raft

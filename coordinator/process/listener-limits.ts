@@ -6,9 +6,9 @@ import type { MemberSettings } from './options.ts'
 
 const ZOOKEEPER_TICK_MS = 500
 /**
- * By default, clients may get a session timeout of at least this length. ZooKeeper's limit is 20 ticks, which
- * is 40 s with its usual tick. Our tick is shorter, so 20 ticks would be too little: programs such as Patroni
- * ask for 30 s, and do not check what they were granted.
+ * The default upper limit of a session timeout is 20 ticks, as in ZooKeeper, but never less than this. With
+ * ZooKeeper's usual tick, 20 ticks are 40 s. With our shorter tick they would be too little: programs such as
+ * Patroni ask for 30 s, and do not check what they were granted.
  */
 const LONG_SESSION_MS = 40_000
 const INT_MAX = 0x7fffffff

@@ -34,8 +34,8 @@ const rowText = (row: EnsembleRow): string =>
   textOfRow({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
 
 /**
- * Converts a line of `/zookeeper/config` to a Raft member. A new member's id is formed like the ids in
- * `like`: beside `coordinator-1`, number 4 becomes `coordinator-4`.
+ * Converts a line of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
+ * in `like`: if they include `coordinator-1`, then number 4 becomes `coordinator-4`.
  */
 export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): MemberRow {
   const known = like.find(({ id }) => memberNumberOf(id) === row.number)
@@ -48,8 +48,8 @@ export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): Membe
 }
 
 /**
- * Older releases stored the same port for peers and elections. Returns the members with corrected election
- * ports, or null if none needs a correction.
+ * Gives each member an election port that differs from its peer port, as ZooKeeper's clients require. Older
+ * releases stored the same port for both. Returns null if no member needs this correction.
  */
 export function withElectionPorts(members: readonly MemberRow[]): readonly MemberRow[] | null {
   const corrected = members.map((member) => {

@@ -68,14 +68,14 @@ export class CoordinatorMember {
   #elections = 0
   #iterationEnds = false
   /**
-   * True while `#endIteration` runs. That method ends by sending all queued messages to peers, so a message
-   * that is queued meanwhile need not schedule it again.
+   * True while `#endIteration` runs. That method ends by sending all queued messages to peers. So code that
+   * queues a message meanwhile need not schedule another `#endIteration`.
    */
   #endsTurn = false
   #leader: MemberId | null = null
   /**
-   * The time at which this coordinator lost its leader. `null` while it has a leader, and also once it has
-   * disconnected its clients for lack of one.
+   * The time at which this coordinator lost its leader. It is `null` while there is a leader. It is also
+   * reset to `null` when the coordinator gives up waiting and disconnects its clients.
    */
   #leaderlessMs: number | null = null
   #saidHeardMs = 0
@@ -400,8 +400,8 @@ export class CoordinatorMember {
       if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
       this.#queue.step(event)
     },
-    // Accept new clients even during an election, until we give up and disconnect all clients. Refusing them
-    // would not help, because the other coordinators have no leader either.
+    // Accept new clients even during an election, because the other coordinators have no leader either.
+    // Refuse them only when we have had no leader for too long, and have disconnected all clients.
     takesClients: () =>
       this.isServing ||
       (this.#leaderlessMs !== null && this.#machine.ensemble !== null && this.#failure === null),

@@ -32,8 +32,8 @@ const PLAIN: ReadonlyMap<number, Rest> = new Map<number, Rest>([
 ])
 
 /**
- * @throws {FrameError} unless the payload is exactly one value of the allowed types, with all the items that
- * its arrays claim.
+ * @throws {FrameError} if the payload is not exactly one msgpack value of the allowed types, or if an array
+ * has fewer items than its header claims.
  */
 export function checkShape(payload: Uint8Array): void {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)

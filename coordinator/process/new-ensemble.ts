@@ -82,8 +82,8 @@ export async function foundNewEnsemble(options: {
       state.machine.refound(ensemble)
       const { meta, parts } = state.snapshot()
       await snapshots.write(meta, parts)
-      // After a crash from here on, no process will start with this directory. The operator can then repeat
-      // this command.
+      // If this function crashes after this point, a coordinator will refuse to start with the half-changed
+      // directory. The operator can then run the command again.
       storage.persist({ write: asWriteId(1), hardState: { term: meta.lastTerm, votedFor: null } })
       storage.installed(asWriteId(2), meta)
       await wal.flush()

@@ -10,8 +10,8 @@ import type { RaftLimits } from '../raft/limits.ts'
 /** One coordinator of the ensemble. Every coordinator is started with a list of these. */
 export interface EnsembleMember {
   /**
-   * The id ends in the member's number, from 1 to 127: `coordinator-1`. Session ids and connections carry the
-   * number, so it never changes.
+   * The id ends in the member's number, from 1 to 127, as in `coordinator-1`. The number must never change,
+   * because it is part of session ids and identifies the member's connections.
    */
   readonly id: string
   readonly host: string
@@ -23,8 +23,8 @@ export interface EnsembleMember {
 export interface MemberSettings {
   readonly id: string
   /**
-   * All members, including this one. Every member gets the same list. It is used only until the new ensemble
-   * has stored its members in the log.
+   * All members, including this one. Every member must be given the same list. The list is used only until
+   * the new ensemble has stored its members in the Raft log.
    */
   readonly members: readonly Pick<EnsembleMember, 'id'>[]
   /**
@@ -86,7 +86,9 @@ export interface MemberSettings {
   readonly reconfigPatienceMs?: number
   /** A client that does not read its replies for this long is closed. Default: 30,000. */
   readonly slowClientMs?: number
-  /** With this many sessions, only `trusted` clients can open more. Default: 200,000. */
+  /**
+   * Once this many sessions exist, only clients with a `trusted` identity can open more. Default: 200,000.
+   */
   readonly sessionsMax?: number
   /**
    * Memory limit for all znodes. Beyond it, only the cluster's own processes may add data. Default: 512 MiB.

@@ -24,7 +24,7 @@ export class PeerLinks {
   readonly #transport: Transport
   readonly #ensembleId: () => string
   readonly #batches = new Map<MemberId, Batch>()
-  /** Peers for whom a payload was dropped at once, because their link is down. */
+  /** Peers whose link was down when we sent to them, so that the transport dropped the payload. */
   readonly #refused = new Set<MemberId>()
 
   constructor(transport: Transport, ensembleId: () => string) {
@@ -43,7 +43,10 @@ export class PeerLinks {
     if (batch.bytes >= PAYLOAD_BYTES) this.#sendBatch(to, batch)
   }
 
-  /** @returns the peers whose messages since the last flush are lost. */
+  /**
+   * Sends all queued messages.
+   * @returns the peers for which a message was dropped since the last flush.
+   */
   flush(): MemberId[] {
     for (const [to, batch] of this.#batches) if (batch.arrays.length > 0) this.#sendBatch(to, batch)
     this.#transport.flush()

@@ -7,8 +7,8 @@ import { checkShape } from './msgpack-shape.ts'
 export type PeerMessage =
   | { readonly type: 'raft'; readonly message: RaftMessage }
   /**
-   * Asks the leader to propose a command of the sender's client. The message may get lost. The log tells
-   * whether the command took effect.
+   * Asks the leader to propose a command that a client sent to a follower. The message may get lost. The
+   * follower learns that the command took effect when it finds the command in the Raft log.
    */
   | { readonly type: 'forward'; readonly command: Uint8Array }
   /**

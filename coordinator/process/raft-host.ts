@@ -204,7 +204,10 @@ export class RaftHost implements RaftOutbox {
     this.#user.touched()
   }
 
-  /** The snapshot is on the disk before the log is dropped. A crash between the two is harmless. */
+  /**
+   * Store the leader's snapshot on disk first, and only then delete the log that it replaces. A crash between
+   * the two steps is harmless.
+   */
   installSnapshot(part: SnapshotPart, write: WriteId): void {
     const payload = this.#stage(part)
     if (payload === null) return

@@ -42,8 +42,8 @@ export class RaftStorage {
   readonly #where: string
   #hardState: HardState = EMPTY_HARD_STATE
   /**
-   * Where each range of Raft entries is stored, in ascending order. The write-ahead log must be kept from the
-   * first range on that the snapshot does not cover.
+   * Where each range of Raft entries is stored in the write-ahead log, in ascending order. This shows which
+   * records can be deleted after a snapshot: those before the first range that is still needed.
    */
   #marks: Mark[] = []
   /** Writes that are not reported durable yet. */
@@ -159,10 +159,10 @@ export class RaftStorage {
   }
 
   /**
-   * Schedules the deletion of the records that a snapshot covers. The term and vote are written again first,
-   * because their last record may be among those. Nothing is deleted until that new record is durable. By
-   * then every earlier truncation is durable too, so a restart cannot find truncated entries after the
-   * snapshot.
+   * Schedules the deletion of the log records that a snapshot covers. Those records may include the only copy
+   * of Raft's term and vote, so both are written again first. Nothing is deleted until that new record is
+   * durable. By then every earlier truncation is durable too, so a restart cannot bring truncated entries
+   * back.
    */
   #dropUpTo({ lastIndex }: SnapshotMeta): void {
     const afterPosition = this.#append({ type: 'hard-state', hardState: this.#hardState })

@@ -16,8 +16,8 @@ type ReconfigStep =
   | { readonly type: 'abandon' }
 
 /**
- * A learner (a new member that does not vote yet) has caught up if it needs at most this long to reach what
- * was the end of the log when the measurement began.
+ * A learner (a new member that does not vote yet) must catch up before it may vote. To test that, the leader
+ * notes its last log index. The learner has caught up if it reaches that index within this time.
  */
 const ROUND_MS = 500
 
@@ -67,8 +67,9 @@ export class Reconfigurer {
   }
 
   /**
-   * Older releases stored an election port that equals the peer port. This corrects such addresses with a log
-   * entry, so that all coordinators report the same addresses, whichever release they run.
+   * Older releases stored each member with an election port equal to its peer port. This method proposes
+   * corrected addresses. They go through the Raft log, so that all coordinators report the same addresses,
+   * whichever release they run.
    */
   #correction(current: Membership): ReconfigStep | null {
     if (current === this.#proper) return null
@@ -112,7 +113,7 @@ export class Reconfigurer {
     const voters = raft.voters.filter((id) => id !== out.id)
     const there = voters.filter((id) => id === raft.self || (leader.progress.get(id)?.round ?? 0) > round)
     if (there.length * 2 <= voters.length)
-      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // too few replied
+      return nowMs - this.#sinceMs > this.#patienceMs ? { type: 'abandon' } : null // too few voters replied
     this.#retires = null
     const wanted = goal.find(({ id }) => id === out.id)
     const others = now.filter(({ id }) => id !== out.id)

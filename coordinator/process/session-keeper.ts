@@ -8,10 +8,10 @@ import { SessionClock } from '../znodes/session-clock.ts'
 import type { Session } from '../znodes/tree.ts'
 
 /**
- * A pause of the leader's process that is longer than this counts as a stall. Sessions may then only seem
- * silent, because the leader could not read their messages. So every deadline is extended by twice the stall:
- * once for the stall itself, and once to read the waiting messages. Restarting all timeouts would be wrong: a
- * 40 s session would never expire on a machine that stalls every 30 s.
+ * A pause of the leader's process that is longer than this counts as a stall. During a stall the leader reads
+ * no messages, so live sessions seem silent. Every session's deadline is therefore extended by twice the
+ * stall: once for the stall itself, and once to read the waiting messages. We do not simply restart all
+ * timeouts, because a 40 s session would then never expire on a machine that stalls every 30 s.
  */
 const STALL_MS = 500
 

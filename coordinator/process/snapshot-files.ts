@@ -105,8 +105,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Reads a chunk for a follower. If the snapshot that it is receiving no longer exists, reads the first
-   * chunk of the newest one.
+   * Reads a snapshot chunk to send to a follower. If the requested snapshot has been deleted, reads the first
+   * chunk of the newest snapshot instead.
    */
   read(wanted: {
     readonly meta: SnapshotMeta | null
@@ -206,8 +206,9 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   const version = bytes.readUInt32BE(8)
   const payload = bytes.subarray(HEADER_BYTES)
   if (version !== FORMAT) {
-    // An unknown format number means either another release or corruption. To tell which, compute the
-    // checksum with our own format number. If it matches, we wrote the file, and the number is corrupt.
+    // The file has an unknown format number. Either another release wrote it, or the number is corrupt. To
+    // tell which, put our own format number into the header and compute the checksum. If the checksum
+    // matches, the number is corrupt.
     const header = Buffer.from(bytes.subarray(0, HEADER_BYTES))
     header.writeUInt32BE(FORMAT, 8)
     if (

@@ -14,8 +14,8 @@ import { afterAllWrites, appendToLog, commitUpTo, truncateLog } from './state.ts
 
 export function onAppendEntries(raft: Raft, from: MemberId, message: AppendEntries, out: RaftOutbox): void {
   const outcome = conflictOf(raft, message) ?? accept(raft, message, out)
-  // The reply waits for all pending disk writes. The entries that we acknowledge must be durable, even if
-  // they came in an earlier message.
+  // The reply waits for all pending disk writes, not only for those that this message caused. It also
+  // acknowledges entries from earlier messages, and those must be durable too.
   // Rule: acks-before-the-disk
   const afterWrite = afterAllWrites(raft)
   out.send(from, { type: 'append-reply', term: raft.term, round: message.round, outcome }, afterWrite)

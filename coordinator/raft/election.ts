@@ -55,9 +55,9 @@ export function onElectionTick(raft: Raft, out: RaftOutbox): void {
 }
 
 /**
- * Whether this member may become a candidate. Voters may. So may a member whose removal is in the log but not
- * committed yet. The remaining voters may all have shorter logs, and then only this member can be elected
- * (thesis §4.2.2).
+ * Whether this member may become a candidate. A voter may. A voter that is being removed also may, until its
+ * removal is committed. The reason: the remaining voters may all have shorter logs, and then only this member
+ * can be elected (thesis §4.2.2).
  */
 function mayStand(raft: Raft): boolean {
   if (isVoter(raft)) return true
@@ -205,8 +205,8 @@ export function checkQuorum(raft: Raft, leader: Leader, out: RaftOutbox): void {
 export const stepDown = (raft: Raft, out: RaftOutbox): void => becomeFollower(raft, raft.term, null, out)
 
 /**
- * The leader asks us to take over. We skip the pre-vote, and voters may vote for us although their leader is
- * alive (thesis §3.10).
+ * Handles the leader's request that we take over the leadership. We start an election without a pre-vote, and
+ * the voters may vote for us although their leader is alive (thesis §3.10).
  */
 export function onTimeoutNow(raft: Raft, from: MemberId, out: RaftOutbox): void {
   // The leader may have aborted the leadership transfer since it sent this message. Obeying it is still safe,

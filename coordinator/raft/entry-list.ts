@@ -4,8 +4,8 @@ import { asLogIndex, type LogIndex, type Term } from './ids.ts'
 /** Number of consecutive log entries whose commands are stored together in one buffer, to save memory. */
 export const PACKED_TOGETHER = 256
 /**
- * A group of entries with more bytes than this is not packed into one buffer. Packing saves only the overhead
- * of the objects, which is small beside such large commands.
+ * A group of log entries with more bytes than this is not packed into one buffer. Packing saves only the
+ * memory overhead of one object per entry, which matters little when the entries are large.
  */
 const PACKED_BYTES_MAX = PACKED_TOGETHER * 4096
 
@@ -135,7 +135,10 @@ function entryIn(run: Run, at: number, index: LogIndex): LogEntry | null {
   return { term, index, command: end === null ? null : run.bytes.subarray(startOf(run, at), end) }
 }
 
-/** Returns where a command starts: at the end of the nearest command before it. */
+/**
+ * Returns the offset at which an entry's command starts in the packed buffer. That is where the previous
+ * command ends; no-op entries are skipped.
+ */
 function startOf({ ends }: PackedRun, at: number): number {
   for (let before = at - 1; before >= 0; before--) {
     const end = ends[before] ?? null

@@ -3,7 +3,10 @@ import type { LogIndex, MemberId, ProposalId, ReadId, Term, WriteId } from './id
 import type { MemberRow } from './membership.ts'
 import type { RaftMessage } from './messages.ts'
 
-/** Source of random numbers. The runtime seeds it from the system; the simulator forks one per member. */
+/**
+ * Source of random numbers. A real process seeds it from the operating system. The simulator gives each
+ * member a separate one.
+ */
 export interface Rng {
   /** A number in [0, 1). */
   next(): number
@@ -101,7 +104,10 @@ export interface RaftOutbox {
    * later one. Write ids are consecutive from 1.
    */
   persist(record: PersistRecord): void
-  /** Send a message, but only after `afterWrite` and all earlier writes are durable. 0 means at once. */
+  /**
+   * Send a message, but only after the disk write `afterWrite` and all earlier writes are durable. If
+   * `afterWrite` is 0, send it immediately.
+   */
   send(to: MemberId, message: RaftMessage, afterWrite: WriteId): void
   /**
    * Apply newly committed entries, no-ops included. Indexes are consecutive from the snapshot's `lastIndex +

@@ -16,7 +16,7 @@ export interface RaftLimits {
    * client's authenticated identities, which are stored with it.
    */
   readonly commandBytesMax: number
-  /** One AppendEntries carries at most this much, or one entry if that alone is larger. */
+  /** Maximum size of one AppendEntries message. An entry that is larger than the limit is sent alone. */
   readonly batchEntriesMax: number
   readonly batchBytesMax: number
   /** Limit on the unacknowledged entries sent to one follower. A single large entry may exceed it. */

@@ -5,8 +5,9 @@ import type { LogIndex, Term } from './ids.ts'
 import { asLogIndex, NO_INDEX } from './ids.ts'
 
 /**
- * The replicated log in memory, without the prefix that a snapshot has replaced. It begins after `base`.
- * `base` may be older than the snapshot, because a few entries are retained for followers that lag a little.
+ * The replicated log in memory. Its oldest entries are deleted once a snapshot covers them. The log begins
+ * after `base`. `base` may be older than the snapshot, because a few entries are retained for followers that
+ * lag a little.
  */
 export class RaftLog {
   #snapshot: SnapshotMeta
@@ -169,9 +170,9 @@ export class RaftLog {
 }
 
 /**
- * Whether a log read from disk is an obsolete one that this snapshot replaces. Such a log disagrees with the
- * snapshot at the snapshot's last index. It remains after a crash between storing the snapshot and deleting
- * the old log.
+ * Whether the log read from disk is obsolete, because this snapshot replaces it. An obsolete log disagrees
+ * with the snapshot at the snapshot's last index. It is left on disk if the process crashes after storing the
+ * leader's snapshot, but before deleting the old log.
  */
 export function isReplaced(snapshot: SnapshotMeta, entries: readonly LogEntry[]): boolean {
   const first = entries[0]

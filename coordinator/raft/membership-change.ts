@@ -14,8 +14,9 @@ import type { Leader, Raft } from './state.ts'
 import { appendToLog, isVoter } from './state.ts'
 
 /**
- * Proposes a new configuration, and answers with `proposed` or `rejectProposal` in the same step. This member
- * uses the configuration at once. The other members use it when they receive its entry.
+ * Proposes a new list of members (a configuration), and answers with `proposed` or `rejectProposal` in the
+ * same step. The leader uses the new list immediately. The other members use it when they receive its log
+ * entry.
  */
 export function onChangeMembership(
   raft: Raft,

@@ -82,8 +82,8 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
 }
 
 /**
- * Number of recent configurations (lists of members) that are kept. Old ones are needed because a snapshot is
- * sent to a follower together with the configuration at its index.
+ * Number of recent configurations (lists of members) that are kept. Old ones are needed to send a snapshot to
+ * a follower: it must come with the configuration that was in force at the snapshot's last index.
  */
 const KEPT = 64
 

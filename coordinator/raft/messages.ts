@@ -35,8 +35,8 @@ export interface VoteRequest {
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
   /**
-   * True if the leader asked for this election, to transfer its leadership. Voters must then not refuse on
-   * the ground that their leader is still alive (Raft thesis §4.2.3).
+   * True if the leader asked for this election, to transfer its leadership. Normally a voter ignores vote
+   * requests while its leader is alive, but not if this is set (Raft thesis §4.2.3).
    */
   readonly transfer: boolean
 }
@@ -63,8 +63,8 @@ export interface AppendEntries {
 }
 
 /**
- * The follower's log disagrees with the leader's at `prevIndex`. The fields let the leader go back a whole
- * term per round trip (Raft §5.3, end).
+ * The follower's log disagrees with the leader's at `prevIndex`. With these fields, the leader can skip back
+ * over all entries of a term in one round trip, instead of one entry (Raft §5.3, end).
  */
 export interface Conflict {
   readonly type: 'conflict'

@@ -34,9 +34,9 @@ const pendingAt = ({ reads }: Leader): number =>
   reads.waiting.length + (reads.confirming?.requests.length ?? 0)
 
 /**
- * Runs at the leader: handles a follower's request for the index that its reads must wait for. Even a request
- * with an older term is served. Its reads began in the past, so the current commit index is new enough for
- * them.
+ * Runs at the leader. A follower asks for the commit index that it must reach before it serves its clients'
+ * reads. The leader answers even if the request has an older term: the reads began before now, so the current
+ * commit index is new enough for them.
  */
 export function onReadIndexRequest(
   raft: Raft,
@@ -95,8 +95,8 @@ function answer(raft: Raft, request: ReadRequest, index: LogIndex, out: RaftOutb
 }
 
 /**
- * Called when a leader steps down: refuses the pending reads of its own clients. Reads that followers
- * forwarded need no reply, because each follower refuses them itself when it learns of the next leader.
+ * Called when a leader steps down: refuses the pending reads of its own clients. Reads that a follower
+ * forwarded need no reply, because the follower refuses them itself when it learns of the next leader.
  */
 export function refuseLeaderReads({ reads }: Leader, out: RaftOutbox): void {
   for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
@@ -104,11 +104,14 @@ export function refuseLeaderReads({ reads }: Leader, out: RaftOutbox): void {
   }
 }
 
-/** Runs at a follower: handles the leader's answer to our batch of reads. */
+/**
+ * Runs at a follower. Handles the leader's reply, which gives the commit index that our pending reads must
+ * wait for.
+ */
 export function onReadIndexReply(raft: Raft, from: MemberId, reply: ReadIndexReply, out: RaftOutbox): void {
   const { reads } = raft
   if (reads.asked === null || reads.asked.leader !== from) return
-  // Ignore a reply to an earlier batch, or to a batch from before our restart.
+  // Ignore a stale reply: one for an earlier batch of reads, or for a batch that we sent before a restart.
   if (reply.incarnation !== reads.incarnation || reply.batch !== reads.batch) return
   const { ids } = reads.asked
   reads.asked = null

@@ -35,8 +35,8 @@ export function onPropose(raft: Raft, commands: readonly Proposal[], out: RaftOu
   }
   if (entries.length === 0) return
   appendToLog(raft, entries, out)
-  // Send before our own disk has the entries: the followers' disks work at the same time (Raft thesis
-  // §10.2.1).
+  // Send the entries before they are on our own disk, so that the leader and the followers write in parallel
+  // (Raft thesis §10.2.1).
   replicateToAll(raft, raft.role, out)
 }
 
@@ -95,8 +95,8 @@ function sendAppend(
   entries: readonly LogEntry[],
   out: RaftOutbox,
 ): void {
-  // We assume that the follower's log ends at `next - 1`. If that entry is compacted, use `base` instead: it
-  // is the oldest index whose term we know.
+  // We assume that the follower's log ends at `next - 1`. If we have deleted that entry after a snapshot, use
+  // `log.base` instead, which is the oldest index whose term we know.
   const prevIndex = asLogIndex(Math.max(progress.next - 1, raft.log.base.lastIndex))
   const prevTerm = raft.log.termAt(prevIndex) ?? NO_TERM
   const { term, commit } = raft
@@ -136,11 +136,11 @@ export function onAppendReply(
   out: RaftOutbox,
 ): void {
   const progress = leader.progress.get(from)
-  if (progress === undefined) return // it is no longer a member
+  if (progress === undefined) return // the sender is no longer a member
   const { outcome } = reply
-  // Detect a follower whose disk was replaced: its log is shorter than what it has acknowledged. A delayed
-  // reply cannot explain that, because this is the first reply to a newer heartbeat round. So we must send
-  // the entries again. Entries that were committed with its help stay committed.
+  // Detect a follower whose disk was replaced: its log is now shorter than what it has acknowledged. The
+  // reply cannot be an old, delayed one, because it is the first reply to a newer heartbeat round. Lower
+  // `match`, so that the lost entries are sent again. Entries that were already committed stay committed.
   if (outcome.type === 'conflict' && reply.round > progress.round && outcome.xLen < progress.match)
     progress.match = outcome.xLen
   heardFrom(progress, reply.round)
@@ -182,8 +182,8 @@ export function onMatched(
 function onConflict(raft: Raft, leader: Leader, from: MemberId, conflict: Conflict, out: RaftOutbox): void {
   const progress = leader.progress.get(from)
   if (progress === undefined || progress.mode.type === 'snapshot') return
-  // Ignore a stale conflict: the follower has since matched that index, or we have already gone back beyond
-  // it.
+  // Ignore a stale report of a log conflict. Either the follower has acknowledged that index since then, or
+  // we are already retrying from that index or an earlier one.
   if (conflict.prevIndex <= progress.match || conflict.prevIndex >= progress.next) return
   if (progress.mode.type === 'probing' && conflict.prevIndex !== progress.next - 1) return
   becomeProbing(progress, Math.min(nextAfterConflict(raft.log, conflict), conflict.prevIndex))

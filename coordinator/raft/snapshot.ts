@@ -107,7 +107,8 @@ export function onSnapshotReply(
   if (reply.installed) {
     const ends =
       progress.mode.type === 'snapshot' && (progress.mode.transfer.meta?.lastIndex ?? 0) <= reply.lastIndex
-    // If the entries after that snapshot have been compacted meanwhile, another transfer will start.
+    // Continue with the entries that follow the installed snapshot. If we have deleted those meanwhile, the
+    // follower will be sent a newer snapshot.
     if (ends) becomeProbing(progress, reply.lastIndex + 1)
     return onMatched(raft, leader, from, reply.lastIndex, out)
   }
@@ -163,9 +164,9 @@ function takeChunk(raft: Raft, chunk: SnapshotChunk, out: RaftOutbox): boolean {
 }
 
 /**
- * Returns the snapshot transfer in progress that a chunk of `meta` continues, or null. A transfer never
- * continues in a later term. Another leader's snapshot at the same index holds the same state, but its bytes
- * may differ.
+ * Returns the snapshot that we are receiving, if a chunk of `meta` belongs to it. Otherwise returns null. A
+ * transfer never continues in a later term: the new leader's snapshot at the same index holds the same state,
+ * but its bytes may differ.
  */
 function continuing(raft: Raft, meta: SnapshotMeta): IncomingSnapshot | null {
   const { incoming, term } = raft
@@ -175,8 +176,8 @@ function continuing(raft: Raft, meta: SnapshotMeta): IncomingSnapshot | null {
 }
 
 /**
- * Whether the snapshot `meta` replaces the one being received. Within one term only a newer snapshot does:
- * the first chunk of an older one is a delayed message.
+ * Whether the snapshot `meta` replaces the one that we are receiving. Within one term, only a newer snapshot
+ * does. A chunk of an older snapshot is just a delayed message.
  */
 function supersedes({ incoming, term }: Raft, meta: SnapshotMeta): boolean {
   return incoming === null || incoming.term < term || incoming.meta.lastIndex < meta.lastIndex

@@ -29,8 +29,9 @@ export interface Raft {
   // The fields from here on are kept only in memory.
   readonly writes: WriteLedger
   /**
-   * Set if a crash came after a snapshot was stored, but before the log that it replaces was deleted. This is
-   * the first index of that obsolete log. The next write of an entry deletes it from disk.
+   * The first index of an obsolete log that is still on disk, or null. Such a log is left if the process
+   * crashes after storing the leader's snapshot, but before deleting the old log. It is deleted when the next
+   * entry is written.
    */
   staleLogFrom: LogIndex | null
   /** Everything up to here is committed, and was given to the state machine. */
@@ -90,9 +91,9 @@ export type ReadRequest =
 
 interface LeaderReads {
   /**
-   * Reads that wait for the next round of heartbeats, which will confirm that we still lead. They cannot use
-   * the round in flight. Followers may have answered it before these reads began, and another leader may have
-   * been elected since.
+   * Reads that wait for the next round of heartbeats, which will confirm that we still lead. A round that is
+   * already in flight cannot confirm them: followers may have answered it before these reads began, and may
+   * have elected another leader since.
    */
   waiting: ReadRequest[]
   confirming: {

@@ -103,8 +103,8 @@ function onMessage(raft: Raft, from: MemberId, message: RaftMessage, out: RaftOu
   // A pre-vote is a trial election for a term that may never begin. So it does not change our term (thesis
   // §9.6).
   if (message.type === 'pre-vote-request') return onPreVoteRequest(raft, from, message, out)
-  // A pre-vote reply is valid even if the voter's term is far behind ours. A new member learns our term only
-  // from the real vote request.
+  // Accept a pre-vote reply even if the voter's term is older than ours. A pre-vote does not update the
+  // voter's term, so a new member learns our term only later, from the real vote request.
   if (message.type === 'pre-vote-reply' && message.term < raft.term)
     return onPreVoteReply(raft, from, message, out)
   if (message.term < raft.term) return onStaleMessage(raft, from, message, out)

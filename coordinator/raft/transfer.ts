@@ -7,8 +7,8 @@ import { replicateTo } from './replication.ts'
 import type { Leader, Raft } from './state.ts'
 
 /**
- * Starts a leadership transfer. From now on proposals are rejected, so that the target can catch up. A second
- * request replaces the first.
+ * Starts to transfer the leadership to the member `to`. From now on proposals are rejected, so that this
+ * member can catch up with our log. A second transfer request replaces the first.
  */
 export function onTransferLeadership(raft: Raft, to: MemberId, out: RaftOutbox): void {
   // Ignore the request at a follower, or if the target is the leader itself, an unknown member or a learner.

@@ -37,9 +37,9 @@ export class WriteLedger {
   }
 
   /**
-   * Records that the entries after index `last` were deleted, so they no longer count as durable. Pending
-   * writes of those entries must not count either when they finish, because other entries will take their
-   * indexes.
+   * Records that the entries after index `last` were deleted, so they no longer count as durable. A write of
+   * a deleted entry may still be in progress. When it finishes, it must not make that index count as durable,
+   * because a different entry will be stored there.
    */
   truncated(last: LogIndex): void {
     this.#durableLast = asLogIndex(Math.min(this.#durableLast, last))

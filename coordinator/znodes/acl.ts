@@ -45,8 +45,8 @@ export function aclToStore(acl: readonly Acl[], identities: Identities | null): 
 }
 
 /**
- * Removes duplicates from an ACL that is already validated. Nearly every znode has the ACL that allows
- * everybody everything, so one shared object is returned for it, to save memory.
+ * Removes duplicates from an ACL that is already validated. Nearly every znode has the open ACL, which allows
+ * everything. To save memory, all those znodes share one ACL object.
  */
 export function storedAcl(acl: readonly Acl[]): readonly Acl[] {
   const kept = new Map<string, Acl>()

@@ -118,7 +118,7 @@ function createSession(
 ): Effects {
   if (owner === null) return { err: ZK_ERRORS.BadArguments }
   let id = sessionIdOf({ member: owner.member, zxid, timeWallMs })
-  while (tree.sessions.has(id)) id++ // ids can collide if the clock was set back
+  while (tree.sessions.has(id)) id++ // session ids can collide if the clock was set back
   tree.sessions.set(id, {
     id,
     timeoutMs,

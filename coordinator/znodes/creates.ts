@@ -28,7 +28,8 @@ function createModeOf(request: CreateRequest): CreateMode | null {
     case 'create2':
       return plainModeOf(flags)
     case 'createContainer':
-      // Some clients leave the flags at 0, because the operation already asks for a container.
+      // Also accept flags of 0 (`persistent`). Some clients do not set the container flag, because the
+      // operation `createContainer` already implies it.
       if (flags !== CREATE_FLAGS.container && flags !== CREATE_FLAGS.persistent) return null
       return { ...ORDINARY, lifetime: 'container' }
     case 'createTTL': {

@@ -9,8 +9,8 @@ export interface EnsembleRow {
   readonly host: string
   readonly peerPort: number
   /**
-   * ZooKeeper has a separate port for elections. We only display one and do not listen on it; see
-   * `electionPortBeside`.
+   * ZooKeeper uses a separate port for elections. We show such a port for compatibility, but do not listen on
+   * it (see `electionPortBeside`).
    */
   readonly electionPort: number
   readonly role: 'participant' | 'observer'
@@ -19,10 +19,10 @@ export interface EnsembleRow {
 }
 
 /**
- * Returns the election port to show for a coordinator in `/zookeeper/config`; we do not listen on it. It must
- * differ from the peer port, because ZooKeeper's own clients reject a line with equal ports. The client
- * library Curator then finds no coordinators. The offset of 1000 is that of ZooKeeper's usual ports, 2888 and
- * 3888.
+ * Returns the election port to show for a coordinator in `/zookeeper/config`. We do not listen on it. It must
+ * differ from the peer port, because ZooKeeper's own clients reject a line with equal ports; the client
+ * library Curator would then find no coordinators. The two ports differ by 1000, like ZooKeeper's usual 2888
+ * and 3888.
  */
 export const electionPortBeside = (peerPort: number): number =>
   peerPort + 1000 < 65_536 ? peerPort + 1000 : peerPort - 1000

@@ -5,13 +5,13 @@ export const LIMITS = {
   /** Maximum total length of the paths that one connection watches, in UTF-16 units. */
   watchBytesPerConnectionMax: 16 * 1024 * 1024,
   /**
-   * Memory that the watches of all connections may take together. Beyond it, the connection with most of them
-   * is closed.
+   * Memory limit for the watches of all connections together. If it is exceeded, the connection whose watches
+   * take the most memory is closed.
    */
   watchMemoryMax: 512 * 1024 * 1024,
   /**
-   * Once the reply to a multiRead has this size, its remaining reads are refused. A short request could name
-   * a large znode thousands of times.
+   * Size limit of the reply to a `multiRead` (several reads in one request). Once it is reached, the
+   * remaining reads are refused. Without it, a short request could read a large znode thousands of times.
    */
   multiReadBytesMax: 16 * 1024 * 1024,
   /** With this many unanswered requests on one connection, we stop reading its socket (backpressure). */

@@ -80,7 +80,8 @@ export function serveLocally(
     case 'whoAmI':
       return { thenClose: false, ...whoAmI(identities) }
     case 'sasl':
-      // SASL is not supported. An empty token would make clients retry for ever.
+      // SASL authentication is not supported, so return an error. If we returned an empty SASL reply instead,
+      // clients would retry for ever.
       return failure(ZK_ERRORS.AuthFailed)
     case 'auth':
       return failure(ZK_ERRORS.AuthFailed, true) // never reached: the listener handles auth

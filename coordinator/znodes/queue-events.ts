@@ -23,9 +23,9 @@ export type QueueEvent =
       readonly identities: Identities
     }
   /**
-   * The client has sent an auth request. `identities` are all its identities now, or `null` if authentication
-   * failed. The request is answered at once, ahead of waiting requests. Waiting requests are still checked
-   * against the identities that the client had when they arrived.
+   * The client has sent an auth request. `identities` lists all identities that the client now has, or is
+   * `null` if authentication failed. The auth request is answered immediately, even if earlier requests are
+   * still waiting. Those are checked against the identities that the client had when they arrived.
    */
   | {
       readonly type: 'auth'

@@ -48,8 +48,8 @@ interface Pending {
    */
   underWay: boolean
   /**
-   * For a `sync` request: the number that matches it with its `read-index-reached` event. 0 until the leader
-   * has been asked.
+   * For a `sync` request: the id that the matching `read-index-reached` event will carry. It is 0 until we
+   * have asked the leader for its commit index.
    */
   token: number
   /** Set as soon as the answer is known. It is sent only after the answers to earlier requests. */
@@ -150,8 +150,8 @@ export class RequestQueue {
   }
 
   /**
-   * Closes the connection with most watches if all watches take too much memory. Each connection has a bound,
-   * but many connections could still take all memory.
+   * If all watches together take too much memory, closes the connection whose watches take the most. The
+   * limit per connection is not enough, because there can be many connections.
    */
   #limitWatches(): void {
     const greediest = this.#watches.greediest()
@@ -173,8 +173,8 @@ export class RequestQueue {
 
   #onConnect(event: Extract<QueueEvent, { type: 'connect' }>): void {
     const { connection: id, session, timeoutMs, lastZxidSeen } = event
-    // Departs: ZooKeeper closes the session's older connection before it looks at the password. So anybody
-    // who knows a session's id can interrupt it again and again.
+    // Departs: we check the session's password first. ZooKeeper first closes the session's older connection,
+    // so there anybody who knows a session's id can disconnect it again and again.
     if (session !== 0n && !event.passwordMatches) {
       this.#out.refused(id)
       this.#out.close(id)
@@ -228,7 +228,7 @@ export class RequestQueue {
 
   #onRequest(id: number, arrived: Pick<Pending, 'xid' | 'request' | 'bytes' | 'answer'>): void {
     const connection = this.#connections.get(id)
-    // We closed the connection while the packet was in flight, or are about to close it.
+    // Ignore the request if we have closed its connection meanwhile, or are about to close it.
     if (connection === undefined || connection.ending) return
     if (connection.pending.length >= LIMITS.pendingRequestsMax) {
       this.#close(connection)
@@ -257,11 +257,12 @@ export class RequestQueue {
   }
 
   /**
-   * Forwards a write to the leader, or requests a read index for a sync.
+   * Forwards a write to the leader. For a `sync` request, asks the leader for its commit index.
    *
-   * A write waits for earlier syncs. Otherwise, with the requests sync, read, write, the write could be
-   * applied while the read still waits for the sync. The read would then see a later write of its own session
-   * (SessionFifo). ZooKeeper avoids this by sending syncs and writes to the leader on one path.
+   * A write waits for earlier syncs. Suppose that a client sends sync, read, write. Without the wait, the
+   * write could be applied while the read still waits for the sync. The read would then see a later write of
+   * its own session (SessionFifo). ZooKeeper avoids this by sending syncs and writes to the leader on one
+   * path.
    */
   #start(connection: Connection, item: Pending): void {
     const { request } = item
@@ -342,9 +343,9 @@ export class RequestQueue {
     }
     if (result.status === 'ignored-duplicate') return
     if (result.status === 'ignored-gap') {
-      // This command was ignored, because an earlier one is missing from the log. Resend the pending commands
-      // only if this was the last one that we forwarded. Until then, a command in flight may still fill the
-      // gap.
+      // This command was ignored, because an earlier command of its connection is missing from the log. If it
+      // is the last command that we forwarded, resend all pending commands. Otherwise wait, because a command
+      // in flight may still fill the gap.
       if (command.order === connection.order) this.#forwardAgain(connection)
       return
     }
@@ -369,21 +370,21 @@ export class RequestQueue {
   }
 
   /**
-   * Completes the opening of a session, when its command is applied. That entry is newer than anything that
-   * the client can have seen at other coordinators, so the client never sees time go backwards
-   * (ZxidMonotone). There is one exception: the coordinators were restored from an old backup. The client's
-   * last zxid is then too high, and its session counts as expired.
+   * Completes the opening of a session, when the log entry that opens it is applied. That entry is newer than
+   * anything that the client has seen at other coordinators, so the client never sees an older state here
+   * (ZxidMonotone). The exception is coordinators that were restored from an old backup. The client's last
+   * zxid (log index) is then higher than ours, and we treat its session as expired.
    *
-   * Departs: a ZooKeeper server that is behind the client disconnects it at once. After a restore, such a
-   * client would retry for ever.
+   * Departs: a ZooKeeper server that is behind the client just disconnects it. After a restore, that client
+   * would retry for ever.
    */
   #onOpened(connection: Connection, timeoutMs: number, result: ApplyResult): void {
     connection.opening = null
     // Rule: session-of-a-lost-history
     const hasSeenMore = result.zxid <= connection.zxid
     if (result.opened === 0n || hasSeenMore) {
-      // If the session has already moved to a newer connection, close without a reply. A refusal would tell
-      // the client that its session has expired.
+      // Tell the client that its session has expired, unless the session has only moved to a newer
+      // connection. In that case, close this connection without a reply.
       if (result.err !== ZK_ERRORS.SessionMoved) this.#out.refused(connection.id)
       this.#close(connection)
       return
@@ -406,7 +407,7 @@ export class RequestQueue {
 
   #onReadIndexReached(token: number): void {
     const connection = this.#syncs.get(token)
-    if (connection === undefined) return // a duplicate answer, or the connection is closed
+    if (connection === undefined) return // a duplicate event, or the connection is closed
     this.#syncs.delete(token)
     const item = connection.pending.find((candidate) => candidate.token === token)
     if (item?.request?.type !== 'sync') return
@@ -431,7 +432,7 @@ export class RequestQueue {
     }
   }
 
-  /** Answers requests from the head of the queue on, until one has to wait. */
+  /** Answers the connection's queued requests in order, and stops at the first one that must still wait. */
   #drain(connection: Connection): void {
     let served = 0
     for (const item of connection.pending) {

@@ -55,13 +55,15 @@ export class SessionClock {
   }
 
   /**
-   * Returns the sessions that have been silent for longer than their timeout, so that the leader can expire
-   * them. If that proposal is lost, the session is returned again after another timeout.
+   * Returns the sessions that have been silent for longer than their timeout, so that the leader can propose
+   * to expire them. If a session still exists after another timeout, it is returned again, because the
+   * proposal may have been lost.
    */
   expired(nowMs: number): bigint[] {
     const expired: bigint[] = []
     for (const [session, deadline] of this.#sessions) {
-      // Expire only when the timeout is exceeded, because times are rounded and can be off by almost 1 ms.
+      // A silence of exactly the timeout does not expire the session, because times are rounded and can be
+      // off by almost 1 ms.
       if (nowMs - deadline.heardMs <= deadline.timeoutMs) continue
       expired.push(session)
       deadline.heardMs = nowMs

@@ -61,7 +61,7 @@ export class SnapshotWalk {
   /** Copies the znodes that this command may change. Call it before the command is applied. */
   keep({ op, session }: Command): void {
     switch (op.type) {
-      case 'noop': // may stand for a membership change, which rewrites `/zookeeper/config`
+      case 'noop': // also used for a change of the coordinators, which rewrites `/zookeeper/config`
         return this.#keepNode(CONFIG_PATH)
       case 'create-session':
       case 'resume-session':

@@ -135,8 +135,8 @@ function restoredLifetime(stored: number): { lifetime: Lifetime; ttlMs: number }
 }
 
 /**
- * Built-in znodes such as `/zookeeper` start with empty data, but snapshots of older releases store null for
- * them. This returns the data to use in place of a stored null.
+ * Returns the data for a znode whose data is null in a snapshot. A built-in znode such as `/zookeeper` that
+ * was never written gets empty data, because older releases stored null for it. Any other znode keeps null.
  */
 const emptyOf = ({ path, dataVersion }: { path: string; dataVersion: number }): Uint8Array | null =>
   dataVersion === 0 && FIXED_PATHS.includes(path) ? new Uint8Array(0) : null

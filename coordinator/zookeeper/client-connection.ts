@@ -15,8 +15,8 @@ import { ConnectionTraffic } from './traffic.ts'
  */
 const OUTPUT_PAUSE_BYTES = 1024 * 1024
 /**
- * A connection with more unsent bytes than this is closed. Even a paused connection can reach this, through
- * watch events and replies to earlier requests.
+ * A connection with more unsent bytes than this is closed. Pausing its requests is not always enough, because
+ * watch events and replies to earlier requests still add bytes.
  */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 
@@ -99,8 +99,8 @@ export class ClientConnection {
   readonly #held: HeldBytes
   #head: Uint8Array | null = new Uint8Array(0)
   /**
-   * Packets that were received but are not handled yet, because the connection is paused. They are at most
-   * the result of one read of the socket.
+   * Packets that were received but are not handled yet, because the connection is paused. The list stays
+   * short, because it holds the data of at most one socket read.
    */
   #packets: Uint8Array[] = []
   #taking = false
@@ -156,7 +156,10 @@ export class ClientConnection {
     return this.#outputBytes + this.#writtenBytes > OUTPUT_BYTES_MAX
   }
 
-  /** Since when the client has accepted none of our unsent bytes, or `null` if there are no unsent bytes. */
+  /**
+   * The time since which the client has not read any of the bytes that we want to send, or `null` if we have
+   * nothing to send.
+   */
   get stuckSinceMs(): number | null {
     return this.#writtenBytes > 0 ? this.#progressMs : null
   }
@@ -332,7 +335,7 @@ export class ClientConnection {
     this.#ended = true
     this.#packets = []
     this.#splitter.forget() // free the buffer now: closing the socket may take a while
-    this.#socket.resume() // discard further input, so that we see the client close
+    this.#socket.resume() // read and discard further input, or we would not notice the client closing
     this.#socket.end(rest)
   }
 

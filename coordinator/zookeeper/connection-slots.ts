@@ -12,8 +12,8 @@ import type { ClientConnection } from './client-connection.ts'
 /** Total number of slots for clients from outside the cluster. One network may use half of them. */
 const UNAUTHENTICATED_MAX = 10_000
 /**
- * Maximum number of connections on trial: those that found no free slot, and may stay only if they
- * authenticate as a process of the cluster. Beyond it, the oldest one is closed.
+ * A connection that finds no free slot is "on trial": it may stay only if it soon authenticates as a process
+ * of the cluster. If more than this many connections are on trial, the oldest is closed.
  */
 const TRIALS_MAX = 1000
 /**
@@ -29,8 +29,8 @@ export class ConnectionSlots {
   readonly #networks = new AddressCounts(UNAUTHENTICATED_MAX / 2, UNAUTHENTICATED_MAX)
   readonly #holders = new Set<ClientConnection>()
   /**
-   * Connections that found no free slot and must still authenticate as a process of the cluster, each with
-   * its buffered packets.
+   * The connections on trial, each with its buffered packets. They found no free slot, and may stay only if
+   * they authenticate as a process of the cluster.
    */
   readonly #trials = new Map<ClientConnection, Uint8Array[]>()
 

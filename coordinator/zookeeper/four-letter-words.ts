@@ -74,15 +74,15 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
 }
 
 /**
- * ZooKeeper's four-letter words that we do not implement. We still recognise them, because reading them as a
- * packet length would give a confusing error.
+ * ZooKeeper's four-letter admin commands that we do not implement. We still recognise them. Otherwise their
+ * four bytes would be read as a packet length, which would give a confusing error.
  */
 const SILENT = new Set(['hash', 'lead', 'wcpp'])
 
 export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ...Object.keys(WHILE_SERVING)]
 /**
  * The admin commands (four-letter words) that are enabled by default. ZooKeeper enables only `srvr`. We add
- * `isro`, with which clients look for a server that has a leader, and `envi`, with which the Python client
+ * two that clients need: `isro`, to find a server that has a leader, and `envi`, from which the Python client
  * kazoo reads the version.
  */
 export const DEFAULT_WORDS: readonly string[] = ['srvr', 'isro', 'envi']

@@ -285,10 +285,9 @@ export class ZookeeperListener {
   }
 
   /**
-   * Whether this request is allowed when the znodes have reached their memory limit. The limit matters
-   * because every coordinator holds all znodes: too many would crash all coordinators, and again at each
-   * restart. Only the cluster's own processes may still add data, because the chains depend on their few
-   * small znodes.
+   * Whether this request is allowed under the memory limit for znodes. Once the limit is reached, only the
+   * cluster's own processes may add data, because the chains depend on their few small znodes. Without a
+   * limit, too many znodes would crash all coordinators, and again at each restart.
    */
   #mayGrow({ isTrusted }: ClientConnection, request: Request): boolean {
     const ops = request.type === 'multi' ? request.ops : [request]
@@ -330,7 +329,7 @@ export class ZookeeperListener {
     }
     const number = this.#services.takesClients() ? this.#services.nextConnection() : null
     if (number === null) {
-      connection.destroy() // the client tries the next member
+      connection.destroy() // the client will try another coordinator
       return
     }
     const identities = this.#withRights(identitiesOf(connection))

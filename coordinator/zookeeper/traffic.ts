@@ -39,7 +39,7 @@ const SHORT_NAMES: Partial<Record<OpName, string>> = {
   closeSession: 'CLOS',
 }
 
-/** A request without an answer. They are kept in the order of their arrival. */
+/** A request that is not answered yet. Such requests are kept in order of arrival. */
 interface Waiting {
   readonly xid: number
   /** The operation, or `null` if the request could not be decoded. */

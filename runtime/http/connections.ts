@@ -49,9 +49,9 @@ export class HttpConnections {
     const crowd = isFull ? all : neighbours
     const silent = crowd.filter(([, { asks }]) => asks === 0)
     const mute = silent.filter(([, { hasAsked }]) => !hasAsked)
-    // Choose a connection to close. If most connections have never sent a request, close one of those. If
-    // only a few have not, prefer another idle connection, because their first requests are probably in
-    // flight.
+    // Choose an idle connection to close. If most connections have never sent a request, close one of those.
+    // Otherwise prefer a connection that has been used before, because an unused one is probably new, and its
+    // first request is in flight.
     const [victim] = mute.length > crowd.length / 2 ? mute : [...silent].sort(byAsked)
     if (victim === undefined) return false
     this.#open.delete(victim[0])

@@ -1,9 +1,9 @@
 /**
  * Checks names and passwords that arrive in plain text (Redis AUTH, HTTP Basic). A correct password is
- * accepted at once, and a wrong one is refused after a second. A check takes tens of milliseconds of CPU
- * time, so only a few run at a time. The network with the fewest failed logins is served first, so that
- * password guessing cannot lock users out. A user with an address of their own waits for at most one check
- * per other address, however often those addresses try.
+ * accepted without delay, and a wrong one is refused after a second. A check takes tens of milliseconds of
+ * CPU time, so only a few run at a time. Logins from the client network with the fewest failures are checked
+ * first, so that password guessing cannot lock users out. A user who does not share an address with an
+ * attacker waits for at most one check per other address.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +13,10 @@ import { networkOf } from '../../transport/address-counts.ts'
 import type { Logger } from '../logger.ts'
 import { isPasswordOf, NOBODYS_RECORD } from './passwords.ts'
 
-/** Time from a login to its refusal. It is the same for a name that does not exist. */
+/**
+ * A failed login is answered only after this time. The delay is the same for a wrong password and for an
+ * unknown user name.
+ */
 const REFUSAL_MS = 1_000
 /**
  * Maximum number of pending logins from one network (an IPv4 address or an IPv6 subnet). A password that was

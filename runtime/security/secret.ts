@@ -12,7 +12,10 @@ const BYTES_MAX = 4096
 const OPEN_TO_OTHERS = 0o066
 const SHOWN = '[secret]'
 
-/** The keys that are derived from the cluster's secret. Logs and JSON show only a placeholder. */
+/**
+ * The keys that are derived from the cluster's secret. If this object is logged or turned into JSON, a
+ * placeholder appears instead of the keys.
+ */
 export class ClusterSecret {
   /** Key with which the cluster's processes authenticate on the connections of our own protocol. */
   readonly linkKey: Uint8Array
@@ -28,7 +31,8 @@ export class ClusterSecret {
    */
   readonly coordinatorPassword: string
   /**
-   * Password of the user `member` at http listeners. An eavesdropper who learns it can only read those pages.
+   * Password with which the cluster's processes log in at each other's http listeners, as user `member`. An
+   * eavesdropper who learns it can only read the http pages, such as `/status`.
    */
   readonly httpPassword: string
 

@@ -31,7 +31,10 @@ const HANDSHAKE_TIMEOUT_MS = 5000
 const DAY_MS = 86_400_000
 const WARN_DAYS = 14
 
-/** The TLS certificates and key of this process. Logs and JSON show only a placeholder. */
+/**
+ * The TLS certificates and key of this process. If this object is logged or turned into JSON, a placeholder
+ * appears instead of them.
+ */
 export class NodeTls implements ListenerTls {
   readonly mutual: boolean
   readonly #files: TlsFiles
@@ -66,9 +69,10 @@ export class NodeTls implements ListenerTls {
   readonly #onHangup = () => this.reload()
 
   /**
-   * Makes certificates identify the cluster's processes: their subject must have the organizational unit
-   * `OU=member`. From now on, every process that we connect to must have it.
-   * @throws if this process's own certificate lacks it.
+   * Switches on authentication by certificate. A certificate belongs to a process of the cluster if its
+   * subject has the organizational unit `OU=member`. From now on, every process that we connect to must
+   * present such a certificate.
+   * @throws if this process's own certificate lacks `OU=member`.
    */
   relyOnUnit(): void {
     this.#reliesOnUnit = true

@@ -32,8 +32,8 @@ export function treeAccess(secret: TreeSecret | null, former: TreeSecret | null 
   const shown = [secret, ...(former === null ? [] : [former])].map(userOf)
   return {
     auth: shown.map((auth) => ({ scheme: 'digest', auth })),
-    // Name the user explicitly. ZooKeeper's shortcut scheme `auth` would grant access to every identity of
-    // the session, and other clients might share one of those.
+    // Name the user explicitly in the ACL. We do not use ZooKeeper's shortcut scheme `auth`, because it
+    // grants access to every identity of our session, and other clients might share one of those.
     acl: [{ perms: PERMS.all, id: { scheme: 'digest', id: digestIdOf(userOf(secret)) } }],
   }
 }

@@ -13,8 +13,9 @@ import { problemOfName, type UserZnode, userFromJson } from './user-znode.ts'
 const USERS_MAX = 10_000
 
 /**
- * A user who has logged in. Connections keep this object, and changes of the znode change its rights at once.
- * When the user is removed or gets another password, the object loses all rights.
+ * A user who has logged in. The user's connections keep a reference to this object, so a change of the user's
+ * znode changes their rights immediately. When the user is removed or gets another password, the object loses
+ * all rights.
  */
 class User implements Principal {
   readonly name: string
@@ -27,7 +28,7 @@ class User implements Principal {
     this.name = name
     this.grants = grants
     this.record = record
-    // This changes with the password, because each password gets a new salt.
+    // `generation` changes whenever the password changes, because each password gets a new salt.
     this.generation = Buffer.from(record.salt).toString('base64url')
   }
 
@@ -49,7 +50,7 @@ export class Users implements UserDirectory {
   readonly #logger: Logger
   readonly #users = new Map<string, User>()
   readonly #watched = new Map<string, Stop>()
-  /** Names whose znodes have not been read yet. */
+  /** Names of the users whose znodes have not been read yet. */
   readonly #awaited = new Set<string>()
   #hasNames = false
   readonly #listeners = new Set<(principal: Principal, change: UserChange) => void>()

@@ -17,8 +17,8 @@ import { closeToOthers } from './private-files.ts'
  */
 const FORMAT = 2
 /**
- * The directory format of release 0.2.0. Release 0.1.0 wrote the same number; it can be told apart because
- * its `identity.json` has no `version` field.
+ * The directory format of release 0.2.0. Release 0.1.0 wrote the same number, but its `identity.json` has no
+ * `version` field, so the two can be told apart.
  */
 const FORMAT_OLD = 1
 
@@ -51,7 +51,10 @@ export interface DataDirectory {
   readonly path: string
   readonly dataId: string
   readonly clusterId: string | null
-  /** Whether the directory still has an older format, so that the version that wrote it can open it. */
+  /**
+   * Whether the directory is still in an older release's format, so that the older release could still open
+   * it.
+   */
   readonly isOutdated: boolean
   /**
    * Binds the data to this cluster durably, if it is not bound yet.

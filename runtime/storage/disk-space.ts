@@ -4,13 +4,13 @@ import { join } from 'node:path'
 export interface DiskSpace {
   /** Bytes that this process may still write. */
   readonly freeBytes: number
-  /** A server with less free space than this takes no further chain. */
+  /** A server with less free disk space than this is not added to any more chains. */
   readonly reserveBytes: number
 }
 
 /**
- * A server with less free disk space than this, the size of one log file, takes no further chain. The chains
- * that it already has keep writing until the disk is full.
+ * A server with less free disk space than this is not added to any more chains. The value is the size of one
+ * log file. The server's existing chains keep writing until the disk is full.
  */
 const RESERVE_BYTES = 64 * 1024 * 1024
 
@@ -29,8 +29,8 @@ export function isDiskFull(path: string): boolean {
 }
 
 /**
- * The free space that we require before we create a database. LMDB, the storage engine, writes a quarter of
- * this at first.
+ * The free disk space that we require before we create a database. It is four times what LMDB, the storage
+ * engine, writes for a new database.
  */
 const PROBE_BYTES = 256 * 1024
 

@@ -22,8 +22,9 @@ const MAGIC = Buffer.from('CATENWAL', 'latin1')
  */
 export const FORMAT_VERSION = 4
 /**
- * An old format that is still read, but no longer written. Its records lack the `vouches` bit, which says
- * that all earlier records were durable. They are read as if the bit were set.
+ * An old log format that is still read, but no longer written. Its records lack the `vouches` bit, which in
+ * the current format says that all earlier records were durable. Old records are read as if that bit were
+ * set.
  */
 export const FORMAT_VERSION_OLD = 2
 const FIXED_HEADER_BYTES = 26

@@ -23,8 +23,8 @@ export interface WalRecord {
 const SECTOR_BYTES = 512
 
 /**
- * The end of the log that a replay cut off: a crash had left these records half-written, so they were never
- * reported durable.
+ * Describes the half-written records that a crash left at the end of the log, and that the replay cut off.
+ * They were never reported durable.
  */
 export interface TornTail {
   readonly file: string

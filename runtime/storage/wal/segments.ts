@@ -6,8 +6,8 @@ import { WalCorruptError } from './errors.ts'
 import { encodeSegmentHeader, FORMAT_VERSION } from './format.ts'
 
 /**
- * The log file is extended with zeros ahead of its records, which makes syncs faster. This many bytes are
- * added whenever fewer than this are left.
+ * The log file is extended with zeros before records are written there, which makes syncs faster. When fewer
+ * than this many zero bytes are left, this many more are added.
  */
 const RESERVE_BYTES = 256 * 1024
 const ZEROS = Buffer.alloc(RESERVE_BYTES)
@@ -114,8 +114,8 @@ export async function reserve(segment: OpenSegment): Promise<void> {
   try {
     segment.reservedBytes = from + (await write(segment.fd, ZEROS, from))
   } catch {
-    // Ignore the error. A disk without room for the zeros may still have room for records. If not, the
-    // record's own write will fail.
+    // Ignore a failure to preallocate. A disk without room for the zeros may still have room for records. If
+    // it has not, writing the next record will fail and report the error.
   }
 }
 

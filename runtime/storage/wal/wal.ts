@@ -1,6 +1,6 @@
-// The write-ahead log: an append-only log for everything that must survive a power cut, which is the entries
-// of chains and of Raft. It does not interpret its records. To cancel records, its user appends another
-// record that says so. An appended record may be lost until `onDurable` has reported it.
+// The write-ahead log: an append-only log for everything that must survive a power cut, namely the entries of
+// chains and of Raft. It does not interpret its records. Records are never changed: to cancel some, the
+// caller appends a record that says so. An appended record may be lost until `onDurable` has reported it.
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import { WalFailedError } from './errors.ts'
@@ -53,8 +53,9 @@ export interface WalOptions {
    */
   readonly onDurable?: (position: number) => void
   /**
-   * Whether the main thread may block for a fast fdatasync. Passing the sync to a pool thread and back costs
-   * more CPU time than the sync itself. Default: it never may.
+   * Returns whether a fast fdatasync may run on the main thread, and block it. That saves CPU time, because
+   * passing the sync to a pool thread and back costs more than the sync itself. Default: always use a pool
+   * thread.
    */
   readonly mayBlock?: () => boolean
   /** Receives the duration of each fdatasync. */
@@ -251,10 +252,10 @@ export class Wal {
       chunk = { bytes: this.#buffer(bytes), used: 0, lastPosition: 0 }
       this.#chunks.push(chunk)
     }
-    // A record "vouches" if finding it after a crash proves that all earlier records are on disk too. With
-    // `sync`, records overwrite preallocated zeros and may reach the disk in any order, so they do not vouch
-    // by default. The other policies extend the file, whose pages follow in order, so each of their records
-    // vouches.
+    // Set the record's `vouches` bit if finding the record after a crash proves that all earlier records are
+    // on disk too. With the policy `sync` that is not generally true, because records overwrite preallocated
+    // zeros and may reach the disk in any order. The other policies append to the file, whose pages reach the
+    // disk in order, so every record gets the bit.
     const vouches = this.#policy !== 'sync'
     chunk.used = encodeRecord(chunk.bytes, chunk.used, { type, prefix, payload, vouches }, this.#segment.salt)
     chunk.lastPosition = this.#appended
@@ -320,7 +321,7 @@ export class Wal {
       if (this.#segment !== null && this.#failure === null) await this.flush()
     } finally {
       this.#closed = true
-      await this.#run // a descriptor must not be closed under a running fdatasync
+      await this.#run // the file must not be closed while an fdatasync is running
       await this.#aside
       await this.#reserving
       if (this.#timer !== null) clearInterval(this.#timer)
@@ -390,8 +391,8 @@ export class Wal {
   }
 
   /**
-   * Writes the pending records to the file, synchronously. A write only fills the page cache, which is faster
-   * than passing it to a pool thread and back.
+   * Writes the pending records to the file, on the main thread. A write only fills the page cache, so it
+   * takes less time than passing the work to a pool thread and back.
    */
   #writeChunks(segment: OpenSegment): void {
     const buffers: Buffer[] = []
