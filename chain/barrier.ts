@@ -77,7 +77,7 @@ export function passBarriers(replica: Replica, out: Outbox): void {
   replica.barriers.clear()
 }
 
-/** Answers the barriers that waited until this new tail began to serve. */
+/** Answers the barriers that this replica has held back while it was a new tail that did not serve yet. */
 export function answerHeldBarriers(replica: Replica, out: Outbox): void {
   const held = [...replica.barriers]
   replica.barriers.clear()

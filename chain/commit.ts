@@ -47,7 +47,7 @@ export function recommit(replica: Replica, out: Outbox): void {
   if (commit > replica.log.commit.seq) advanceCommit(replica, commit, out)
 }
 
-/** Advances the commit point to one that the tail of this epoch has reported. */
+/** Advances this replica's commit point to `commit`, which the tail of this epoch has reported. */
 export function learnCommit(replica: Replica, commit: Seq, out: Outbox): void {
   if (commit <= replica.log.commit.seq) return
   invariant(
@@ -92,8 +92,8 @@ export function advanceCommit(replica: Replica, commit: Seq, out: Outbox): void 
 }
 
 /**
- * Drops old committed entries from memory. The newest ones are kept for a successor that may lack them, and
- * more are kept if an extension needs them.
+ * Drops old committed entries from memory. The newest ones are kept, because a successor may still lack them.
+ * An extension, such as a slot move, can ask to keep more.
  */
 function forgetEntries(replica: Replica): void {
   const { log, limits, hooks } = replica

@@ -15,7 +15,7 @@ import { abandonWrites } from './write-path.ts'
 
 export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): void {
   if (config.chain !== replica.chain) return
-  if (replica.config !== null && config.epoch <= replica.config.epoch) return // it is not newer than ours
+  if (replica.config !== null && config.epoch <= replica.config.epoch) return // outdated or already known
   const { hooks } = replica
   const previous: Previous = { config: replica.config, wasHead: isHead(replica) }
   replica.config = config
@@ -42,8 +42,9 @@ function takeRole(replica: Replica, previous: Previous, out: Outbox): void {
     leaveChain(replica, isJoiner(replica) ? 'joins anew' : 'is no longer a member of the chain', out)
   } else if (replica.isOvertaken) {
     if (replica.serving) leaveChain(replica, 'was overtaken as the head', out)
-    // Report `failed`, so that the manager removes this replica. Do not do so if it is already leaving: the
-    // manager would remove it at once, while clients may still answer reads from keys that it let them cache.
+    // Report `failed`, so that the manager removes this replica. Skip the report if the replica is already
+    // leaving. The manager would then remove the replica immediately, while clients may still answer reads
+    // from the keys that the replica has let them cache.
     if (!member.leaving) replica.reportState = 'failed'
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)
@@ -66,8 +67,8 @@ function beginServing(replica: Replica, out: Outbox): void {
   const { config } = replica
   if (config === null) return
   const sole = servingMembers(config).length === 1
-  // A member of the first configuration has an empty log and was never a member before. Nothing can have
-  // committed without it.
+  // A member of the chain's first configuration has an empty log and was never a member before. The chain is
+  // new, so no entry can have committed without this replica.
   const first = replica.log.last === 0 && replica.store.meta.memberEpoch === NO_EPOCH
   if ((!sole && !first) || replica.incoming !== null) {
     replica.reportState = 'failed'

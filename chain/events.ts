@@ -73,8 +73,9 @@ export type ReplicaEvent =
       /** Set if the client requests a delegation, so that it may cache the value of the read's only key. */
       readonly holder?: Holder
       /**
-       * Set when a read is repeated after the head has checked its expired keys (`expiry/`): the head's wall
-       * clock at that check. The read may return keys that expire after this time.
+       * Set if the read has found expired keys, has asked the head about them, and is now repeated
+       * (`expiry/`). The value is the head's wall clock when it checked those keys. The read may return keys
+       * that expire after this time.
        */
       readonly verdictAtWallMs?: Millis | undefined
     }
@@ -91,8 +92,8 @@ export type ReplicaEvent =
       /** Whether the tail has reported its commit point after the read began. Default: false. */
       readonly isAsked?: boolean
       /**
-       * Matters only for keys that are moving to another chain: whether that chain has confirmed that it has
-       * not written them yet. Only then is the copy here still current (`slots/slot-reads.ts`).
+       * Used only for keys that are moving to another chain. True if that chain has confirmed that it has not
+       * written them yet, so that this replica's values are still current (`slots/slot-reads.ts`).
        */
       readonly isConfirmed: boolean
       readonly verdictAtWallMs?: Millis | undefined
@@ -178,8 +179,8 @@ export type Answerable = ClientRead & {
    */
   readonly isAsked?: boolean
   /**
-   * Matters only for keys that are moving to another chain: whether that chain has confirmed that it has not
-   * written them yet. Only then is the copy here still current (`slots/slot-reads.ts`).
+   * Used only for keys that are moving to another chain. True if that chain has confirmed that it has not
+   * written them yet, so that this replica's values are still current (`slots/slot-reads.ts`).
    */
   readonly isConfirmed?: boolean
 }
@@ -226,13 +227,14 @@ export interface Outbox {
   /** Sends a message to replicas of another chain. Absent if there is only one chain. */
   tellChain?(chain: ChainId, to: Addressee, message: ChainMessage): void
   /**
-   * Whether one more `append` with entries, or one more snapshot page, may be sent to this server now. Other
-   * chains share the link. If not, a `flush` event follows when there is room. Default: true.
+   * Whether one more `append` with entries, or one more snapshot page, may be sent to the server `to` now.
+   * The link may be full, because other chains share it. After a false result, a `flush` event follows when
+   * there is room. Default: true.
    */
   maySend?(to: ServerId): boolean
   /**
-   * Whether a step of background work may begin now. Other chains share the event loop. If not, a `flush`
-   * event follows in the next iteration. Default: true.
+   * Whether a step of background work may begin now. There may be no time left, because other chains share
+   * the event loop. After a false result, a `flush` event follows in the next iteration. Default: true.
    */
   mayWork?(): boolean
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
@@ -257,7 +259,7 @@ export interface Outbox {
    * Default: false.
    */
   isSynced?(): boolean
-  /** Makes the store durable. One `store-flushed` answers each call, in order. */
+  /** Starts to write the store to the disk. Each call later causes one `store-flushed` event, in order. */
   flushStore(): void
   /** Writes one line to the operator's log. */
   note(text: string): void

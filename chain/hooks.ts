@@ -68,7 +68,8 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
   /** Called when an entry has committed and has been applied to the clean store. */
   onCommit(replica: Replica, entry: Entry, isHead: boolean): void
   /**
-   * Returns the seq after which committed entries must stay in memory, or null if no extension needs them.
+   * Returns a seq if an extension needs the committed entries after it to stay in memory. Otherwise returns
+   * null.
    */
   neededAfter(replica: Replica): Seq | null
   /** Called after the log was truncated, reset, or recovered from the disk. */
@@ -108,7 +109,10 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
   onFenced(replica: Replica, server: ServerId): void
   beforeTick(replica: Replica, out: Outbox): void
   afterTick(replica: Replica, out: Outbox): void
-  /** Called when an iteration ends. Entries that it appends are still sent in this iteration. */
+  /**
+   * Called when an event loop iteration ends. Entries that this hook appends are still sent in the same
+   * iteration.
+   */
   beforeFlush(replica: Replica, out: Outbox): void
   afterFlush(replica: Replica, out: Outbox): void
 

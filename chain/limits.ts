@@ -21,14 +21,14 @@ export interface ChainLimits {
   /** Most delegations (keys in client caches) that one replica grants at a time. */
   readonly delegationsMax: number
   /**
-   * How long a client may answer reads of a delegated key from its cache, and so the longest time that a
-   * write waits for it. All members of a chain must use the same number, also across restarts.
+   * How long a client may answer reads of a key from its cache. This is also the longest time that a write of
+   * the key waits for that client. All members of a chain must use the same number, also across restarts.
    */
   readonly delegationMs: number
   readonly scanLimitMax: number
   /** A page of a scan ends once its values have this many bytes. */
   readonly pageBytesMax: number
-  /** A page of the changefeed ends with the entry at which it reaches this size. */
+  /** The size of a page of the changefeed. The entry that reaches this size is the last one in the page. */
   readonly changesPageBytes: number
   /** A changefeed request gets an empty reply after this long without a change. */
   readonly changesWaitMsMax: number

@@ -141,8 +141,8 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
   if (hasGivenUp(replica, from)) return
   const old = replica.downstream
   if (old !== null && old.incarnation === message.incarnation && message.attempt <= old.attempt) {
-    // Answer a repeated request with the first reply, because the entries after it are already in flight. If
-    // they were lost, the next append reveals the gap.
+    // If the successor repeats its link request, send the same reply as the first time. The entries that
+    // follow that reply are already in flight. If they were lost, the next append reveals the gap.
     if (message.attempt === old.attempt) out.send(from, old.accept)
     return
   }

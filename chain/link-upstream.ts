@@ -190,8 +190,9 @@ export function onLinkAccept(replica: Replica, from: ServerId, message: LinkAcce
 }
 
 /**
- * Whether the sender continues the snapshot that this replica has already received in part. The number
- * `transfer` alone does not prove that, because the sender starts counting again when it restarts.
+ * Whether the sender continues the snapshot that this replica has already received in part. An equal snapshot
+ * number (`transfer`) alone does not prove that, because the sender numbers its snapshots anew after a
+ * restart.
  */
 const resumes = ({ incoming, upstream }: Replica, transfer: number): boolean =>
   incoming?.transfer === transfer &&
@@ -240,8 +241,8 @@ export function onSnapshotPage(replica: Replica, from: ServerId, message: Snapsh
 function holdsTarget(replica: Replica): boolean {
   const { upstream } = replica
   if (upstream === null || upstream.target === null || replica.incoming !== null) return false
-  // An old tail that has failed may have committed every entry that was durable at all upstream members. So a
-  // new tail must not serve before it knows how far that is. The first `append` tells it.
+  // A failed old tail may have committed every entry that was durable at all upstream members. So a new tail
+  // must not serve before it knows the last such entry. It learns that from the predecessor's first `append`.
   // Rule: heir-not-told
   if (!upstream.told) return false
   // Rule: no-handoff

@@ -108,8 +108,8 @@ export class Log {
   }
 
   /**
-   * Whether this log has the entry with this epoch and seq. If so, all earlier entries match too, because
-   * every append names the entry before it.
+   * Whether this log has the entry with this epoch and seq. If two logs share an entry, they share all
+   * earlier entries too, because every append names the entry before it.
    */
   has(position: Position): boolean {
     const mine = this.positionAt(position.seq)
@@ -228,8 +228,8 @@ export class Log {
   }
 
   /**
-   * Removes the placeholders from the front of the array once there are many. Removing each at once would
-   * move all other entries every time.
+   * Dropped entries leave placeholders at the front of the array. This removes them, but only when there are
+   * many, because each removal moves all other entries.
    */
   #cut(): void {
     if (this.#skip <= 1024 || this.#skip <= this.#entries.length / 8) return

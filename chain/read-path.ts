@@ -172,9 +172,9 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
 }
 
 /**
- * Answers the reads of a query, with the commit point that the tail reported after they began. The replica
- * treats the reply like an ack, so the clean store is at that commit point or a later one. A later one is
- * safe too, because the tail committed it before it sent the ack.
+ * Answers the reads that waited for a version query. `commit` is the commit point that the tail reported
+ * after those reads began. The replica treats the reply like an ack, so its clean store is then at `commit`
+ * or beyond. Reading a later state is safe too, because the tail has also committed that state.
  */
 export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Seq, out: Outbox): void {
   if (!isTail(replica)) learnCommit(replica, commit, out)
@@ -277,8 +277,8 @@ export function refuseRead(replica: Replica, command: ReadCommand): Failure | nu
 }
 
 /**
- * The failure for a read at another replica than the tail, in plain chain replication (Chain Replication §2).
- * The client has an outdated map.
+ * The error for a read at a replica that is not the tail. It is used in plain chain replication, where only
+ * the tail answers reads (Chain Replication §2). Such a read comes from a client with an outdated map.
  */
 const notTheTail = ({ self, chain }: Replica): Failure =>
   failure('NOT_SERVING', `${self} is not the tail of ${chain}, which alone answers reads; ask the tail`)

@@ -83,8 +83,8 @@ export interface DownstreamLink {
   unconfirmedBytes: number
   commit: Seq
   /**
-   * The durable seq that the last append has reported to the successor. `toldCommit` is the commit point that
-   * it has reported.
+   * The durable seq that was sent to the successor in the last append. `toldCommit` is the commit point that
+   * was sent in it.
    */
   toldDurable: Seq
   toldCommit: Seq
@@ -152,7 +152,7 @@ export interface Replica extends Extensions {
   // Writes.
   /** At the head, the writes that wait for their commit, by the seq of their entry. */
   readonly waiters: ShortLivedMap<Seq, Waiter[]>
-  /** Size of the values in the waiters' results. */
+  /** Total size of the values in the results of the writes that wait for their commit. */
   waiterBytes: number
 
   // Reads.

@@ -195,16 +195,16 @@ export function passesFence(
 }
 
 /**
- * Resends at once the messages that a neighbour has dropped while the two replicas were in different epochs.
- * Nothing else would resend them soon, because most links survive a change of epoch without a new handshake.
- * Clients would then wait for the next heartbeat or retry.
+ * Immediately resends the messages that a neighbour has dropped while the two replicas were in different
+ * epochs. Most links survive a change of epoch without a new handshake, so nothing else would resend them
+ * soon. Without this, clients would wait for the next heartbeat or retry.
  */
 function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMessage, out: Outbox): void {
   if (type !== 'config' && type !== 'config-request') return
   const { config, upstream, downstream } = replica
   if (config === null || epoch !== config.epoch) return
-  // This replica may have dropped messages too. A `config-request` in the same epoch makes the sender resend
-  // them.
+  // This replica may also have dropped messages from the neighbour while their epochs differed. A
+  // `config-request` with the current epoch makes the neighbour resend them.
   if (type === 'config') out.send(from, { type: 'config-request', epoch })
   // Force an append even if there are no new entries. It names the last entry that was sent, so the successor
   // notices that it has missed some.

@@ -28,7 +28,7 @@ const STEPS = [
 const STEPS_PER_TICK = 16
 /**
  * One kind of background work pauses while this many of its entries are uncommitted. A client's write commits
- * only after all earlier entries, so more of them would delay it.
+ * only after all earlier entries, so more background entries would delay that write.
  */
 const UNCOMMITTED_STEPS_MAX = 4
 
@@ -53,8 +53,9 @@ export function workInBackground(replica: Replica, out: Outbox): void {
     if (pace.stepsLeft === 0) continue
     while ((pace.uncommitted[0] ?? Infinity) <= log.commit.seq) pace.uncommitted.shift()
     if (pace.uncommitted.length >= UNCOMMITTED_STEPS_MAX) continue
-    // Ask whether the server has time only before the first step. Otherwise the first kind of work could use
-    // up the time in every iteration, and the other kinds would never run.
+    // Ask whether the server has time for background work just once, before the first step. If we asked
+    // before each step, the first kind of work could use up the time in every iteration, and the other kinds
+    // would never run.
     if (!hasBegun && out.mayWork?.() === false) return
     hasBegun = true
     const before = log.last

@@ -63,8 +63,8 @@ const LOOKED_AT_MIN = 1024
  */
 const LOOKED_AT_IN_ITERATION = 2048
 /**
- * Large entries count more against the scan limits above: an entry counts as one, plus one for every 8 writes
- * in it.
+ * Large entries count more against the changefeed's limits on scanned entries: an entry counts as one, plus
+ * one for every 8 writes in it.
  */
 const WRITES_PER_ENTRY = 8
 
@@ -98,8 +98,9 @@ function begin(
 }
 
 /**
- * Sends a page of changes to the client. The position to continue from is converted from a seq to a version,
- * because clients see only versions. The two can differ after a slot move.
+ * Sends a page of changes to the client. The page includes the position from which the client continues. That
+ * position is converted from a seq to a version, because clients see only versions. Seqs and versions can
+ * differ after keys have moved here from another chain.
  */
 const reply = (replica: Replica, request: RequestId, result: ChangesResult, out: Outbox): void =>
   out.reply(request, { ...result, next: versionedPosition(replica, result.next) })
@@ -199,14 +200,15 @@ function pageAfter(replica: Replica, { after, command }: WaitingChanges): Change
 }
 
 /**
- * Answers the waiting requests for which changes have committed, at the end of an iteration. If the scan
- * limit is reached, the next iteration starts with the remaining requests.
+ * Answers the waiting changefeed requests that now have committed changes to receive. Called at the end of
+ * each event loop iteration. If the limit on scanned entries is reached, the next iteration starts with the
+ * remaining requests.
  */
 export function releaseChanges(replica: Replica, out: Outbox): void {
   const { log } = replica
   const waitingChanges = replica.changefeed.waiting
   if (log.commit.seq !== replica.changefeed.shownUpTo) {
-    // This block is skipped if nothing has committed, so that waiting requests cost an iteration nothing.
+    // Look at the waiting requests only if new entries have committed. Otherwise they cost no time at all.
     const left: WaitingChanges[] = []
     let looked = 0
     for (const waiting of waitingChanges) {
@@ -223,8 +225,8 @@ export function releaseChanges(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Answers requests that have timed out with an empty page and a newer position. Drops the requests of
- * disconnected clients.
+ * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
+ * the requests of disconnected clients.
  */
 export function giveUpChanges(replica: Replica, out: Outbox): void {
   const { nowMs, limits } = replica
@@ -239,9 +241,9 @@ export function giveUpChanges(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Replies that nothing has changed. A replica with neither a lease nor any new entry cannot know that,
- * because it may have been removed from the chain. It redirects the client instead, which also gives it a
- * newer map.
+ * Tells a waiting changefeed client that its keys have not changed. A replica cannot be sure of that if it
+ * has no lease and has seen no new entry, because it may have been removed from the chain. In that case it
+ * sends the client to another replica, with a newer cluster map.
  */
 function endWait(replica: Replica, { request, command, after }: WaitingChanges, out: Outbox): void {
   const hasAdvanced = command.after !== null && after.seq > positionAt(replica, command.after).seq

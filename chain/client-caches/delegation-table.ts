@@ -15,8 +15,9 @@ interface Held {
    */
   awaitedBy: Seq
   /**
-   * The fixed time at which the delegation expires. It is used only once a write waits for the delegation.
-   * Before that, the delegation can be renewed, and expires at the client's `untilMs`.
+   * The time at which this delegation (a client's right to cache the key) expires if a write waits for it.
+   * While no write waits, this field is unused: the delegation can be renewed, and expires at the client's
+   * `untilMs`.
    */
   endsAt: Millis
   /**
@@ -83,8 +84,9 @@ export class Delegations {
   }
 
   /**
-   * Adds a delegation, and replaces an older one of the same key and client. All delegations of this client
-   * now last until `untilMs`, except those that entries wait for.
+   * Adds a delegation (a client's right to cache a key), and replaces an older one of the same key and
+   * client. It also extends the client's other delegations until `untilMs`, unless a write is waiting for
+   * them to end.
    *
    * @param keyUntilMs - when the key expires. Default: never.
    * @returns how many recalls this client has been sent.
@@ -103,9 +105,9 @@ export class Delegations {
     this.#clients.set(client, owner)
     owner.keys.add(key)
     const holders = this.#byKey.get(key) ?? new Map<string, Held>()
-    // If the client already had a delegation of this key, keep the later of the two end times. The wall clock
-    // may have jumped forward since, which makes the new time earlier. But the client may still rely on the
-    // old time.
+    // If the client may already cache this key, keep the later of the old and the new expiry time of the key.
+    // The new time is earlier if the wall clock has jumped forward meanwhile. But the client may still rely
+    // on the old time.
     const keyEndsAt = asMillis(Math.max(keyUntilMs, old?.keyEndsAt ?? 0))
     holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
     this.#byKey.set(key, holders)
@@ -114,8 +116,8 @@ export class Delegations {
   }
 
   /**
-   * Makes the new entry at `seq` wait for all delegations of `key`. @returns the holders that must get a
-   * recall.
+   * Makes the new entry at `seq` wait until no client caches `key` any more. @returns the clients that must
+   * be asked to stop caching it.
    */
   waitFor(key: Key, seq: Seq, nowMs: Millis): readonly Holder[] {
     if (seq < this.#newestWaiting) this.#replaceFrom(seq)
@@ -141,16 +143,19 @@ export class Delegations {
   }
 
   /**
-   * Called when the log was truncated, and new entries replace those from `seq` on. The new entries may write
-   * the same keys as the dropped ones. So every delegation that blocked a dropped entry now blocks the entry
-   * at `seq`.
+   * Called when the log was truncated, so that new entries replace the entries at `seq` and above. The new
+   * entries may write the same keys as the dropped ones. So if a dropped entry was waiting for a client to
+   * stop caching a key, the entry at `seq` now waits for that.
    */
   #replaceFrom(seq: Seq): void {
     for (const delegation of this.#awaited) if (delegation.awaitedBy > seq) delegation.awaitedBy = seq
     this.#newestWaiting = seq
   }
 
-  /** Removes a returned delegation, unless the client has received a newer one since. */
+  /**
+   * Removes a delegation (the right to cache `key`) that a client has given back. Does nothing if the client
+   * has received a newer delegation of that key since.
+   */
   giveBack(key: Key, { client, call }: Holder, nowMs: Millis): void {
     const found = this.#byKey.get(key)?.get(client)
     if (found?.call === call) this.#remove(found, nowMs)

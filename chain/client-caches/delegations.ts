@@ -84,7 +84,10 @@ export function recallAll({ delegations }: Replica, out: Outbox): void {
   for (const delegation of delegations.askAll()) out.recall?.(delegation, delegation.key)
 }
 
-/** Removes expired delegations. Entries that waited for them can then commit. */
+/**
+ * Removes the expired delegations (rights of clients to cache a key). Writes that waited for them to end can
+ * then commit.
+ */
 export function expireDelegations(replica: Replica, out: Outbox): void {
   if (replica.delegations.count === 0) return
   replica.delegations.expire(replica.nowMs)

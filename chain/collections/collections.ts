@@ -17,8 +17,8 @@ import { deadKeys, type TombstoneCursor, tombstonesFor } from './tombstones.ts'
 
 interface Collections {
   /**
-   * Whether the log has ever had a write to an internal key, such as a field of a hash. While there are no
-   * collections, a write need not look up whether it replaces one.
+   * Whether the log has ever had a write to an internal key, such as a field of a hash. This saves a lookup:
+   * as long as no collection (such as a hash) exists, a write need not check whether it replaces one.
    */
   hasLoggedParts: boolean
   /**
@@ -44,7 +44,10 @@ export function noteDirtyParts({ collections, log }: Replica): void {
   for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReserved(key)
 }
 
-/** Returns the writes of a change, plus a tombstone for each collection that they delete or replace. */
+/**
+ * Returns the writes of a change, plus a tombstone for each collection (such as a hash) that they delete or
+ * replace. A tombstone is a record that tells the head to delete the collection's parts later.
+ */
 export function withTombstones(replica: Replica, { writes, copied }: Change): readonly Write[] {
   // An entry that copies keys from another chain needs no new tombstones (records of deleted collections).
   // The other chain's tombstones are copied like any other key.
@@ -61,8 +64,9 @@ export function deleteDeadParts(replica: Replica, out: Outbox): boolean {
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false
   const from = collections.partsFrom
-  // Do not start again at the first tombstone while the deletions of the last pass are uncommitted. The store
-  // does not show those deletions yet, so the new pass would find the same keys.
+  // The cleanup makes passes over the records of deleted collections. Do not start a new pass while the
+  // deletions of the last pass are uncommitted. The store does not show those deletions yet, so the new pass
+  // would find the same keys.
   if (from === null && background.parts.uncommitted.length > 0) return false
   const { keys, next } = deadKeys(store, new Budget(limits), { from, isOwn: ownKeys(replica) })
   collections.partsFrom = next

@@ -26,8 +26,8 @@ export interface EvaluationContext {
   /** Returns the newest version of a key, dirty or not, or null if the key is absent, deleted or expired. */
   newest(key: Key): Versioned | null
   /**
-   * The version that the written keys will get. It is the seq of the new entry, plus an offset if slots have
-   * moved to this chain (see `shift` in `Entry`).
+   * The version that the written keys will get. It is the seq of the new entry, plus an offset if keys have
+   * moved here from another chain (see `shift` in `Entry`).
    */
   readonly seq: Seq
   /** The id of the session that the entry opens, if it opens one. Default: `seq`. */
@@ -231,7 +231,7 @@ function transaction(
   for (const key of command.reads) {
     const read = context.newest(key)
     bytes += read?.value.length ?? 0
-    // The result travels down the chain inside the entry, so it must fit into a frame.
+    // The result travels down the chain inside the entry, so it must fit into one network message.
     if (bytes > context.limits.valueBytesMax) {
       const message = `transaction: the values that it reads have more than ${context.limits.valueBytesMax} bytes together; read fewer keys`
       return refused('TOO_LARGE', message)

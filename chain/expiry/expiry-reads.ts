@@ -35,9 +35,9 @@ interface Page {
 const NONE: readonly StoredItem[] = []
 
 /**
- * Returns the time that decides which keys count as expired for this read. Once the head has checked the
- * read's expired keys, the time stays at that of the check. Otherwise more keys could expire during each
- * round trip, and the read could wait forever.
+ * Returns the time that decides which keys count as expired for this read. That is normally the replica's
+ * wall clock. But if the read has already asked the head about expired keys, it is the time of the head's
+ * answer. Otherwise more keys could expire during each round trip, and the read could wait forever.
  */
 const timeOf = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: Answerable): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
@@ -65,7 +65,8 @@ export function expiredOf(
  * @returns whether the read waits. The caller must then discard its answer.
  */
 export function awaitsVerdict(replica: Replica, read: Answerable, seen: readonly StoredItem[]): boolean {
-  // The slow path is a separate function, because its closures would allocate memory at every call.
+  // The rare case of expired keys is in a separate function. It has closures, which would allocate memory at
+  // every call if they were written here.
   return seen.length > 0 && holdsBackForExpired(replica, read, seen)
 }
 
@@ -91,8 +92,8 @@ function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly 
 
 /**
  * Shortens the page of a scan that has already waited once for the head to delete expired keys. The page then
- * ends before its first expired key, unless it would be empty. Otherwise each round of deletions could pull
- * further expired keys into the page, and the scan would wait again and again.
+ * ends before its first expired key, unless that would leave it empty. Without this, each round of deletions
+ * could pull further expired keys into the page, and the scan would wait again and again.
  */
 export function pageUpToExpired(replica: Replica, read: Answerable, page: Page): Page {
   if (read.verdictAtWallMs === undefined) return page
@@ -101,9 +102,9 @@ export function pageUpToExpired(replica: Replica, read: Answerable, page: Page):
 }
 
 /**
- * Advances the reads that found expired keys and wait for the head. It repeats the reads for which the head's
- * deletions have committed, and asks the head about the next keys. Called at the end of each event loop
- * iteration.
+ * Continues the reads that have found expired keys and wait for the head to delete them. A read is repeated
+ * once those deletions have committed. The head is then asked about the keys of the next reads. Called at the
+ * end of each event loop iteration.
  *
  * @param repeat - handles a read as if it had just arrived.
  */

@@ -70,9 +70,9 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
       }
       if (page.length < DUE_PER_PAGE) break
     }
-    // Move the cursor up to the current time. The index on disk may still have rows of keys that were
-    // overwritten since. The store does not return those rows, so the cursor would otherwise stay before
-    // them.
+    // Move the search cursor forward to the current time. The expiry index on disk may still have outdated
+    // rows, for keys that were overwritten. The store never returns those rows, so without this move the
+    // cursor would not get past them.
     if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: SOONEST.key, at: wallMs }
   }
   const writes = expiredAmong(replica, dueKeys(), budget)
@@ -81,9 +81,10 @@ export function expireKeys(replica: Replica, out: Outbox): boolean {
 }
 
 /**
- * Moves the cursor of the search for expired keys back, if a committed entry has a key whose expiry time the
- * search has already passed. Otherwise the search would miss that key. This happens if the time to live was
- * shorter than the commit took, or if the clock was set back.
+ * The head searches for expired keys in the order of their expiry times. This function moves the search back
+ * if a committed entry has a key whose expiry time the search has already passed. Otherwise the search would
+ * miss that key. This happens if the commit took longer than the key's time to live, or if the clock was set
+ * back.
  */
 export function rewindExpiry(expiry: KeyExpiry, { writes, copied }: Entry): void {
   if (copied !== undefined) return // keys of a slot move: the next epoch restarts the search
@@ -106,8 +107,8 @@ export function withExpiredKeys(
 }
 
 /**
- * Whether this is the head and a key expires soon. An idle server slows down its timer, which it must not do
- * then, or the key would be deleted late.
+ * Whether this replica is the head and a key expires soon. If so, the server must not slow down its timer as
+ * it usually does when idle, or the key would be deleted late.
  */
 export function expiresSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica

@@ -98,8 +98,9 @@ export class Verdicts<Read> {
   }
 
   /**
-   * Discards the current query and the head's answers, so that all reads ask the head again. An answer names
-   * a seq to wait for, and in a new epoch that seq may belong to another entry.
+   * Discards the current query about expired keys and the head's earlier answers, so that all waiting reads
+   * ask the head again. This is needed in a new epoch: each answer names a seq to wait for, and that seq may
+   * now belong to another entry.
    */
   askAnew(): void {
     const asked = [...this.#decided.flatMap(({ held }) => held), ...(this.#query?.held ?? [])]

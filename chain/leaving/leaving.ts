@@ -29,8 +29,8 @@ declare module '../state.ts' {
 }
 
 /**
- * Whether this replica is a head that is stepping down. Its successor may already be the head without its
- * knowledge.
+ * Whether this replica is a head that is stepping down. Its successor may already have become the head, and
+ * this replica may not know that yet.
  */
 export const yields = (replica: Replica): boolean => replica.config?.yielding === true && isHead(replica)
 
@@ -92,7 +92,7 @@ export function isOvertaken(replica: Replica, previous: Previous): boolean {
   return isAhead && selfMember(replica) !== null && !isHead(replica)
 }
 
-/** Begins to leave or to yield if the new configuration says so. */
+/** Begins to leave the chain, or to step down as the head, if the new configuration says so. */
 export function beginLeaving(replica: Replica, previous: Previous, out: Outbox): void {
   const isLeaving = selfMember(replica)?.leaving === true
   if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave

@@ -20,8 +20,8 @@ export interface ParkedRequest {
    */
   readonly answer: Failure
   /**
-   * The whole request. It is set if this replica may still execute it: after the next configuration has
-   * arrived, or if it was to step down as the head but remains the head.
+   * The whole request, if this replica may still execute it later. That can happen after the next
+   * configuration has arrived, or if a head that planned to step down remains the head.
    */
   readonly again?: ClientRequest
   /**
@@ -63,8 +63,9 @@ export function parkUnconfirmed(replica: Replica, read: ClientRead, answer: Fail
 export const takeEarly = (replica: Replica): ClientRequest[] => take(replica, ({ again }) => again)
 
 /**
- * Removes and returns the held reads that the other chain of a slot move has now confirmed. These are the
- * reads that arrived before the query with the number `answered` was sent.
+ * Removes and returns the held reads that may now be answered. They read keys that are moving to another
+ * chain, and that chain has just confirmed that it has not written the keys. Its reply to query number
+ * `answered` covers the reads that arrived before that query was sent.
  */
 export const takeConfirmed = (replica: Replica, answered: number): ClientRead[] =>
   take(replica, ({ read, query = 0 }) => (query <= answered ? read : undefined))
@@ -90,7 +91,10 @@ export function giveUpParked(replica: Replica, out: Outbox): void {
     releaseParked(replica, out)
 }
 
-/** Redirects the parked requests, except those that this replica may serve in the new epoch. */
+/**
+ * Redirects the clients of the requests that have waited for a new configuration. Requests that this replica
+ * may serve in the new epoch are kept.
+ */
 export function releaseUnlessEarly(replica: Replica, out: Outbox): void {
   const released = take(replica, (one) => (one.again === undefined ? one : undefined))
   for (const { request, answer } of released) out.reply(request, answer)

@@ -62,8 +62,8 @@ export interface ProgramOutcome {
 }
 
 /**
- * Runs a program. It must not throw. With `isRepeated` it must be deterministic, because all replicas of a
- * quorum run it and must agree.
+ * Runs a program, such as a Lua script. It must not throw. If `isRepeated` is set, as with Raft, every
+ * replica runs the program, so the result must be deterministic.
  */
 export type ProgramRunner = (call: Call, state: ProgramState) => ProgramOutcome
 

@@ -57,8 +57,9 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
   let clean = Math.min(replayed.commit.seq, log.last)
   if (unreadable !== null && (unreadable.seq > applied.seq || !fits)) {
     replica.unreadable = { ...unreadable, server: null, times: 1, atMs: replica.nowMs }
-    // Stop before the entry that could not be decoded. It was replaced with an empty entry. If that one were
-    // applied, the store would look complete at the next restart, although it lacks the entry's writes.
+    // Apply entries to the store only up to the one before the entry that could not be decoded. An empty
+    // entry stands in for that entry. If the empty entry were applied, the store would look complete at the
+    // next restart, although it lacks the real entry's writes.
     clean = Math.min(clean, unreadable.seq - 1)
   }
   while (log.commit.seq < clean) store.apply(log.commitNext())
@@ -104,8 +105,9 @@ function replay(records: Iterable<LogRecord>): Replayed {
 }
 
 /**
- * Fills a gap in the seqs with empty entries, so that later entries keep their seqs. One record on the disk
- * holds several entries, so an entry that cannot be decoded also loses those after it in the record.
+ * Fills a gap in the seqs with empty entries, so that later entries keep their seqs. A gap can arise because
+ * one record on the disk holds several entries: if one cannot be decoded, the rest of that record is lost
+ * too.
  */
 function fillGap(entries: Entry[], before: Seq): void {
   const last = entries.at(-1)
@@ -114,8 +116,8 @@ function fillGap(entries: Entry[], before: Seq): void {
 }
 
 /**
- * Appends the entries after those that the store has applied. @returns false if there is a gap between the
- * two, or they disagree.
+ * Appends to the in-memory log the recovered entries that the store has not applied yet. @returns false if
+ * there is a gap between the store and these entries, or if they disagree.
  */
 function appendReplayed(
   replica: Replica,

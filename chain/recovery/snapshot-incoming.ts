@@ -39,9 +39,10 @@ export function beginIncoming(replica: Replica, { from, transfer }: LinkAccept, 
 }
 
 /**
- * Stores a snapshot page. The page was read when it was sent, so it may have versions newer than `from`. That
- * is safe: it arrives before every entry that committed after it was read, and the store skips a write that
- * is older than the stored version. So pages and entries together produce the sender's state.
+ * Stores a snapshot page. The sender reads each page only when it sends it, so the page may have versions
+ * that are newer than the start of the snapshot. That is safe. The page arrives before every entry that
+ * committed after the page was read, and the store skips a write that is older than the stored version. So
+ * pages and entries together produce the sender's state.
  */
 export function storePage(replica: Replica, incoming: IncomingSnapshot, message: SnapshotPage): void {
   for (const item of message.items) replica.store.putSnapshotItem(item)
@@ -52,7 +53,10 @@ export function storePage(replica: Replica, incoming: IncomingSnapshot, message:
   if (message.done) incoming.upTo = message.upTo
 }
 
-/** Flushes the store once all pages have arrived and the entries that complete them have been applied. */
+/**
+ * Flushes the store once the snapshot is complete: all pages have arrived, and the entries that committed
+ * during the transfer have been applied.
+ */
 export function advanceIncoming(replica: Replica, out: Outbox): void {
   const { incoming, log } = replica
   if (incoming === null || incoming.upTo === null || incoming.flushing || log.commit.seq < incoming.upTo)

@@ -92,9 +92,7 @@ function mayCopy({ nowMs, limits }: Replica, snapshot: OutgoingSnapshot): boolea
 const requestsOf = ({ counters, log }: Replica): number =>
   counters.localReads + counters.versionQueryReads + counters.barrierReads + log.last
 
-/**
- * The longest pause between two pages of a snapshot. After a longer one, the link would seem to have stalled.
- */
+/** The longest pause between two pages of a snapshot. With a longer pause, the link would look stalled. */
 const PAUSE_MS_MAX = 500
 
 /**
@@ -136,8 +134,9 @@ interface Page {
 function nextPage(store: CleanStore, snapshot: OutgoingSnapshot, bytesMax: number): Page {
   const from = snapshot.sent
   if (from.keysDone) return sessionsPage(store, from, bytesMax)
-  // Whether clients use this replica is measured while a page is in flight. Until the first page has been
-  // confirmed, there is no measurement, so assume that they do.
+  // The sender finds out whether clients use this replica by counting their requests while a page is in
+  // flight. Until the first page has been confirmed, there is no such count, so assume that clients are
+  // active.
   const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
   const { items, more } = scanBounded(store, {
     prefix: asKey(''),
@@ -194,8 +193,8 @@ function partOf(record: SessionRecord, after: Seq, bytesMax: number) {
   }
   const origins = left.slice(0, count)
   const next = count < left.length ? (origins.at(-1)?.seq ?? null) : null
-  // If only a part of the session is sent, `lastSeq` is the seq of the last result in that part. It must not
-  // be higher, because the receiver does not apply entries up to `lastSeq` to this session.
+  // If only a part of the session is sent, `lastSeq` is the seq of the last result in that part. A higher
+  // value would lose results, because for this session the receiver skips all entries up to `lastSeq`.
   return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
 }
 

@@ -21,8 +21,8 @@ export interface OutgoingSnapshot {
   sentLast: boolean
   nextPage: number
   /**
-   * The pages in flight. Each has the cursor from before it, so that sending can resume there after a broken
-   * link.
+   * The snapshot pages in flight. Each remembers where it begins, so that sending can resume there after a
+   * broken link.
    */
   unconfirmed: SentPage[]
   /** Whether clients used this replica while the last confirmed page was in flight. */

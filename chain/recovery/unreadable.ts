@@ -20,7 +20,7 @@ export function noteUnreadable(
   if (times === 2) out.note(`${unreadableText(replica)}: has no link to it until the configuration changes`)
 }
 
-/** Forgets a single failure that has not happened again within `stallMs`. */
+/** Forgets a decoding failure if it has happened only once, and not again within `stallMs`. */
 export function forgetUnreadable(replica: Replica): void {
   const { unreadable, nowMs, limits } = replica
   if (unreadable?.times === 1 && unreadable.server !== null && nowMs - unreadable.atMs >= limits.stallMs)

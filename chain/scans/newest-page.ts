@@ -37,7 +37,7 @@ export function pageOf(
     const last = page.items.at(-1)
     if (own.length > 0 || !page.more || last === undefined)
       return { items: own.slice(0, range.limit), more: page.more || own.length > range.limit }
-    // A page that has ended early because of its size counts as a full one.
+    // Count each page as at least `SKIPPED_AT_ONCE` keys, even if it has fewer because its values are large.
     skipped += Math.max(page.items.length, SKIPPED_AT_ONCE)
     if (skipped >= skippedMax) return { items: [], more: true, skippedTo: last.key }
     page = pageWithoutParts(store, { ...range, after: last.key, limit: SKIPPED_AT_ONCE })
@@ -116,7 +116,7 @@ function dirtyKeysNear(log: Log, prefix: Key): Iterable<Key> {
   return keys
 }
 
-/** Counts the first items that are needed to reach `bytesMax`. */
+/** Returns how many items, counted from the first, are needed to reach `bytesMax`. */
 function countWithin(items: readonly StoredItem[], bytesMax: number): number {
   let bytes = 0
   const last = items.findIndex(({ key, value }) => {

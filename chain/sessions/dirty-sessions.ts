@@ -69,7 +69,7 @@ export class DirtySessions {
     addTo(this.#resultBytes, origin.session, resultBytes(origin.result))
   }
 
-  /** Removes an entry that has committed. */
+  /** Removes an entry from this index, because the entry has committed. */
   remove({ seq, origin, sessions }: Entry): void {
     if (seq > this.#upTo) return
     if (sessions?.opens) {

@@ -60,8 +60,8 @@ export function answerRetry(
     return true
   }
   // The client has confirmed the replies to all requests below `answeredBelow`, so those must not run again.
-  // Use the number stored for the session. The number in the request itself is outdated if the request was
-  // delayed.
+  // Take `answeredBelow` from the stored session. The request carries that field too, but its value is
+  // outdated if the request was delayed.
   if (requestNumber >= (results?.answeredBelow ?? 0)) {
     const refusal = refuseFullSession(replica, identity, results)
     if (refusal !== null) out.reply(request, refusal)

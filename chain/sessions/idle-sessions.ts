@@ -6,8 +6,8 @@ import { appendAtHead } from '../write-path.ts'
 import { sessionIdleMsOf } from './quotas.ts'
 
 /**
- * What one stored write result costs the search for idle sessions, in bytes of its budget. It is small,
- * because reading a session copies only a reference to each result.
+ * The search for idle sessions has a budget in bytes, and is charged this much for each write result that a
+ * session stores. The amount is small, because reading a session copies only a reference to each result.
  */
 const RESULT_BYTES = 8
 

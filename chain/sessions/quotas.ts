@@ -14,7 +14,10 @@ import type { Replica } from '../state.ts'
 import type { CleanStore, SessionResults } from '../store/clean-store.ts'
 import { dirtySessionsOf } from './session-state.ts'
 
-/** A user may have one tenth of what the other users leave free, so some always remains for a new user. */
+/**
+ * A user's quota is one tenth of the capacity that the other users leave free. So some capacity always
+ * remains for a new user.
+ */
 const USERS_SHARE = 10
 
 /**
@@ -64,8 +67,8 @@ export function refuseSession(replica: Replica, command: WriteCommand, owner: st
  * Refuses a write if its client session already stores too many results, because every replica must keep them
  * in memory.
  *
- * The client's oldest unanswered request is never refused. The client can confirm results only up to that
- * request, so the results of later requests cannot be dropped before it is answered.
+ * The client's oldest unanswered request is never refused. A client confirms results in order, and only
+ * confirmed results are dropped. So the session cannot shrink until that request is answered.
  */
 export function refuseFullSession(
   replica: Replica,
@@ -87,9 +90,9 @@ export function refuseFullSession(
 /**
  * Refuses a write if the results stored for all sessions of its user have reached the user's quota.
  *
- * There is one exception, because a client frees results only by confirming them in a later write. A write
- * that confirms all earlier results of its session is accepted, if its own result is no larger than those
- * together.
+ * There is one exception, because a client can free stored results only by confirming them in a later write.
+ * A write is accepted if it confirms all earlier results of its session, and its own result is no larger than
+ * the results that it frees.
  */
 export function refuseResult(
   { store, limits, chain }: Replica,

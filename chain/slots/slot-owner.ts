@@ -60,11 +60,11 @@ export function touchesGiven(replica: Replica, command: Command): boolean {
  * Returns the version to report for a read of keys that this chain is handing over to another chain. Returns
  * null if the read must wait for the next configuration.
  *
- * The read counts as made just before the entry that gives up the keys' slots. So a client that then watches
- * for changes from that version sees that entry, and learns of the move.
+ * One log entry marks the handover, and the read counts as made just before that entry. So a client that then
+ * watches for changes from the reported version sees the entry, and learns of the move.
  *
- * A scan always gets null. Once that entry has committed, so does a read that also names keys which stay
- * here, because those keys may have changed since.
+ * A scan must always wait. After the entry has committed, a read must also wait if it includes keys that stay
+ * in this chain, because those keys may have changed since the entry.
  */
 function versionOfGiven(replica: Replica, command: ReadCommand): Seq | null {
   const given = newestGiven(replica)
@@ -120,9 +120,9 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, c
 }
 
 /**
- * Checks that this chain may answer for the slots of a read, and returns the version that the reply reports.
- * Returns null if it may not. The read was then refused, or it waits for the end of a slot move or for a
- * confirmation from the chain that takes the slots over.
+ * Checks that this chain may answer for the keys of a read, and returns the version to put into the reply. A
+ * null result means that the read was refused or must wait. It waits if its keys are moving between chains:
+ * for the end of the move, or until the new owner confirms that it has not written them yet.
  */
 export function versionToRead(
   replica: Replica,

@@ -18,8 +18,8 @@ type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
 
 /**
- * Asks the chain that takes over our slots to confirm that it has not written them yet, if new reads wait for
- * that. One query serves all reads that have arrived so far.
+ * If new reads are waiting for keys that are moving to another chain, asks that chain to confirm that it has
+ * not written those keys yet. One query serves all reads that have arrived so far.
  */
 export function askIfUnwritten(replica: Replica, out: Outbox): void {
   const { slots, parked } = replica
@@ -52,9 +52,9 @@ export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery
 }
 
 /**
- * Answers the waiting reads after the chain that takes over our slots has confirmed that it has not written
- * them. A reply for another epoch is ignored. Query numbers start again at 1 after a restart, so an old reply
- * could match a new query.
+ * Handles the reply in which the chain that takes over our slots confirms that it has not written them yet.
+ * The waiting reads are then answered. A reply from another epoch is ignored, because query numbers start
+ * again at 1 after a restart, and an old reply could match a new query.
  */
 export function onSlotsUnwritten(replica: Replica, { epoch, query }: SlotsUnwritten, out: Outbox): void {
   if (epoch !== replica.config?.epoch) return

@@ -34,13 +34,14 @@ export interface GivenUp {
 
 export interface SlotState {
   /**
-   * The number of the last slot move whose cleanup is complete, so that no keys of other chains are left in
-   * the store. It is negative if a copy was aborted, and its keys must still be deleted.
+   * The number of the last slot move after which all keys of other chains have been deleted from the store.
+   * It is negative if a move to this chain was aborted, and the keys copied so far must still be deleted.
    */
   readonly swept: number
   /**
-   * The offset that is added to an entry's seq to get its version, from this record on. It keeps the versions
-   * of keys that came from another chain from decreasing (see `Entry`).
+   * The offset that is added to the seq of each later entry to get its version. Keys that came from another
+   * chain may have high versions, and the offset keeps a new write from giving them a lower one (see
+   * `Entry`).
    */
   readonly shift: number
   readonly copy: SlotCopy | null
@@ -52,8 +53,8 @@ export interface SlotCopy {
   readonly from: ChainId
   readonly slots: readonly SlotRange[]
   /**
-   * A position in the log of the chain that is being copied. For the keys up to `after`, the copy includes
-   * all writes up to this position.
+   * A position in the log of the chain that the keys are copied from. The keys copied so far (those up to
+   * `after`) include all writes up to this position.
    */
   readonly upTo: Position
   readonly after: Key | null
@@ -65,7 +66,7 @@ export interface SlotCopy {
    * page, after it had stopped writing them.
    */
   readonly wholeIn: Epoch | null
-  /** No key in these slots has a higher version at the chain that they are copied from. */
+  /** An upper bound on the versions that the moving keys have in the chain that they are copied from. */
   readonly version: Seq
 }
 
@@ -76,8 +77,8 @@ export const recordToBytes = (record: GivenUp | SlotState): Uint8Array =>
   Uint8Array.from(JSON.stringify(record), (character) => character.charCodeAt(0))
 
 /**
- * Caches decoded records, because during a move every request and iteration reads one. The bytes of a value
- * never change.
+ * Caches decoded records, because during a slot move every request reads one, and so does every event loop
+ * iteration. The cache cannot become stale, because the bytes of a stored value never change.
  */
 const decoded = new WeakMap<Uint8Array, GivenUp | SlotState>()
 
@@ -96,8 +97,8 @@ export const slotStateOf = (record: { readonly value: Uint8Array } | null): Slot
   record === null ? NO_STATE : recordOf<SlotState>(record.value)
 
 /**
- * If this entry hands slots over to another chain, or completes their copy from one, returns that other chain
- * for changefeed clients. Otherwise returns null.
+ * If this entry hands slots over to another chain, or finishes copying slots from another chain, returns that
+ * other chain. The changefeed tells its clients about it. For any other entry, returns null.
  */
 export function feedMoveAt({ writes, copied }: Entry): FeedMove | null {
   const last = writes.at(-1)

@@ -13,8 +13,9 @@ import { cleanGiven, newestGiven } from './slot-owner.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
 
 /**
- * Makes this replica's share of a slot move durable, once it is complete. At the receiving chain, that is all
- * copied keys. At the old owner, it is the log up to the entry that gives up the slots.
+ * Makes this replica's data for a slot move durable, once all of that data is here. At the chain that
+ * receives the slots, the data is the copied keys. At the old owner, it is the log up to the entry that stops
+ * writes to the slots.
  */
 export function keepSlots(replica: Replica, out: Outbox): void {
   const { slots } = replica
@@ -47,8 +48,8 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
 }
 
 /**
- * Returns the slot move to report to the manager as ready, or undefined until this replica has its data for
- * the move on the disk.
+ * Returns the slot move that this replica reports to the manager as ready. Returns undefined while the
+ * replica's data for that move is not on the disk yet.
  */
 export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
   if (kept === null) return undefined

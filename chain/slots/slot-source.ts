@@ -38,16 +38,16 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   }
   if (move === undefined) return
   if (move.number !== message.move || move.from !== replica.chain || move.to !== message.chain) return
-  // Remember how far the other chain has copied, so that the log keeps the later entries. Its first request
-  // has no position, and starts at our commit point. A retry of that request must not advance the position,
-  // because the other chain may still accept the first reply.
+  // Remember up to which entry the other chain has copied our slots, so that the log keeps the later entries.
+  // That chain's first request has no position, so the copy starts at our commit point. If the first request
+  // is repeated, keep the old position, because the other chain may still accept our first reply.
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
   const given = newestGiven(replica)
   // Rule: map-first
   if (given !== null && replica.log.isDirty(GIVEN_KEY)) {
-    // Hold the request until the entry that gives up the slots has committed. The reply can then be the last
-    // page.
+    // Hold the other chain's request until the entry that stops our writes to the slots has committed. The
+    // reply can then be the last page of the copy.
     replica.slots.heldRequest = { from, message }
     return
   }
@@ -62,7 +62,10 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   if (isUpToDate && given === null) giveUp(replica, out)
 }
 
-/** Whether `position` is at or after `entry`. It does not use the log, which may have dropped both. */
+/**
+ * Whether `position` is at or after the position `entry`. The log is not consulted, because it may no longer
+ * hold either entry.
+ */
 const isNotBefore = (position: Position, entry: Position): boolean =>
   position.epoch >= entry.epoch && position.seq >= entry.seq
 

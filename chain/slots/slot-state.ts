@@ -19,8 +19,8 @@ interface SlotWork {
    */
   copied: { readonly move: number; readonly upTo: Seq } | null
   /**
-   * The newest request for a page of keys that this head has sent, in this epoch, to the chain whose slots it
-   * takes over. `isOpen` is true until the reply arrives.
+   * While this chain copies slots from another chain: the head's newest request for a page of keys in this
+   * epoch. `isOpen` is true until the reply arrives.
    */
   pageRequest: {
     readonly id: number
@@ -50,8 +50,8 @@ interface SlotWork {
    */
   kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
   /**
-   * The number of the last query that asked the chain which takes over our slots whether it has written them
-   * yet (`slot-reads.ts`).
+   * The number of our last query to the chain that takes over our slots. Such a query asks whether that chain
+   * has written the slots yet (`slot-reads.ts`).
    */
   queries: number
   /**
@@ -78,8 +78,8 @@ export const newSlotWork = (): SlotWork => ({
 })
 
 /**
- * Returns the seq up to which another chain has copied the slots that it takes over from this one, or null if
- * no slots are moving away. The log must keep the later entries. Otherwise the copy would have to restart,
+ * While another chain copies slots from this one, returns the last seq of our log that it has copied.
+ * Otherwise returns null. The log must keep the later entries. Without them the copy would have to restart,
  * and under steady writes it would never finish.
  */
 export function copiedUpTo({ slots: { copied }, config }: Replica): Seq | null {

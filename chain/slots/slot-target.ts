@@ -41,8 +41,8 @@ const SWEPT_AT_ONCE = 512
 const newestState = (replica: Replica): SlotState => slotStateOf(newestOf(replica, STATE_KEY))
 
 /**
- * Asks for the next page, if this is the head of a chain that takes over slots. Called when an iteration
- * ends.
+ * At the head of a chain that takes over slots, asks their old owner for the next page of keys. Called at the
+ * end of each event loop iteration.
  */
 export function askForSlots(replica: Replica, out: Outbox): void {
   const { config, slots, log, nowMs, limits } = replica
@@ -56,11 +56,11 @@ export function askForSlots(replica: Replica, out: Outbox): void {
   if (slots.pageRequest?.broughtKeys === true && log.isDirty(STATE_KEY)) return
   const { swept, copy } = newestState(replica)
   if (swept !== lastMoveOf(config)) return
-  // The copy is complete, so ask only once per `retryMs`. The replies show whether the chain that the slots
-  // come from has changed its epoch since.
+  // All keys have been copied, so ask the old owner of the slots only once per `retryMs`. Its replies are
+  // still needed, because they show whether it has changed its epoch since the copy was completed.
   if (copy?.wholeIn != null && waits) return
-  // A repeated request keeps its number. Otherwise, on a link slower than the retry interval, every reply
-  // would be outdated.
+  // A repeated request keeps its number. If it got a new number, and the link were slower than the retry
+  // interval, every reply would carry an old number and be ignored.
   const { id: last = 0, isOpen = false } = slots.pageRequest ?? {}
   const id = isOpen ? last : last + 1
   slots.pageRequest = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
@@ -220,8 +220,8 @@ function search(
 
 /**
  * Speeds up the deletion of other chains' keys while this chain is idle. It runs the next step without
- * waiting for the timer, if the last step has committed and no client has written since. Making the steps
- * larger instead would delay the server's other chains.
+ * waiting for the timer, if the last step has committed and no client has written since. Larger steps would
+ * be faster too, but they would delay the server's other chains.
  */
 export function sweepWhileIdle(replica: Replica, out: Outbox): void {
   const { slots, log } = replica

@@ -41,9 +41,9 @@ export const committedVersion = (replica: Replica): Seq => asSeq(replica.log.com
 export const lastVersion = (replica: Replica): Seq => asSeq(replica.log.last + newestShift(replica))
 
 /**
- * Converts a position that a client has sent, which counts in versions, to a position in the log, which
- * counts in seqs. The result is the newest entry whose version is not higher. If the log has already dropped
- * entries that follow it, the returned seq is below `log.base`.
+ * Converts a client's position, which is a version, to a position in the log, which is a seq. The result is
+ * the newest entry whose version is not higher than the client's. If the log has already dropped entries that
+ * follow that one, the returned seq is below `log.base`.
  */
 export function positionAt(replica: Replica, { epoch, seq: version }: Position): Position {
   const { log } = replica

@@ -7,7 +7,10 @@ export interface SessionRecord {
   readonly session: SessionId
   /** The owner of the session, as `ownerOf` names it. */
   readonly owner: string
-  /** Seq of the session's newest entry. It decides which of two copies is newer. */
+  /**
+   * The seq of the newest entry that belongs to this session. It shows which of two copies of this record is
+   * newer.
+   */
   readonly lastSeq: Seq
   readonly origins: readonly { readonly seq: Seq; readonly origin: Origin }[]
 }
@@ -40,7 +43,10 @@ export interface ScanOptions {
   readonly after: Key | null
   /** Most items to return. */
   readonly limit: number
-  /** The scan ends with the item that makes keys and values reach this size. Default: no bound. */
+  /**
+   * A limit on the total size of the returned keys and values. The item that reaches it is the last one.
+   * Default: no limit.
+   */
   readonly bytesMax?: number
   /** Whether every value is left empty, so that it is neither read nor counted. Default: false. */
   readonly keysOnly?: boolean
@@ -54,7 +60,7 @@ export interface Due {
 
 /** A store's metadata. It is written in the same transaction as the data that it describes. */
 export interface StoreMeta {
-  /** Everything up to here has been applied. */
+  /** The position of the last log entry that has been applied to the store. */
   readonly applied: Position
   /** The highest epoch in which this replica was a member, or 0 for a new or emptied store. */
   readonly memberEpoch: Epoch
@@ -85,7 +91,10 @@ export interface CleanStore {
    */
   putSnapshotItem(item: StoredItem): void
   putSnapshotSession(record: SessionRecord): void
-  /** Forgets everything except `memberEpoch`; `applied` becomes the empty position. */
+  /**
+   * Deletes all data and metadata except `memberEpoch`, the last epoch in which the replica was a member.
+   * `applied` goes back to the position before the first entry.
+   */
   clear(): void
   setMeta(meta: Partial<StoreMeta>): void
   readonly meta: StoreMeta

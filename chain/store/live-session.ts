@@ -11,9 +11,9 @@ type Kept = SessionRecord['origins'][number]
 const RESULT_BYTES = 200
 
 /**
- * The stored results of one session. A client may have thousands of requests in flight, and each request
- * looks up and adds a result. Both take constant time, or a burst of writes from one session would keep the
- * head busy.
+ * The stored write results of one client session. A client may have thousands of requests in flight, and each
+ * request looks up a result and adds one. Both operations take constant time. If they did not, a burst of
+ * writes from one session would keep the head busy.
  */
 export class LiveSession implements SessionResults {
   readonly session: SessionId
@@ -23,7 +23,7 @@ export class LiveSession implements SessionResults {
   lastSeq: Seq = NO_SEQ
   answeredBelow = 0
   bytes = 0
-  /** A lower bound for the request numbers that are kept. */
+  /** No stored result has a request number below this one. */
   #lowest = 0
 
   constructor(session: SessionId, owner: string) {

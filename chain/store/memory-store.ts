@@ -261,12 +261,12 @@ export class SessionTable {
       : (this.#used.get(owner) ?? NOTHING)
   }
 
-  /** Returns the live results, which change with later entries. */
+  /** Returns a session's stored write results. They are not copied, so later entries change them. */
   results(session: SessionId): SessionResults | null {
     return this.#sessions.get(session) ?? null
   }
 
-  /** Returns a copy, which does not change with later entries. */
+  /** Returns a copy of a session's record. Later entries do not change the copy. */
   copy(session: SessionId): SessionRecord | null {
     return this.#sessions.get(session)?.record ?? null
   }
@@ -283,8 +283,8 @@ export class SessionTable {
   }
 
   /**
-   * Applies an entry's changes to client sessions, and calls `onTouched` for each changed session. It skips a
-   * session that already includes this entry, as one from a snapshot may.
+   * Applies an entry's changes to client sessions, and calls `onTouched` for each changed session. A session
+   * that came from a snapshot may already include this entry, and is then skipped.
    */
   apply(entry: Entry, onTouched?: (session: SessionId) => void): void {
     const { seq, origin, sessions } = entry

@@ -190,9 +190,9 @@ function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): bool
 }
 
 /**
- * Fails the eventual and bounded reads that have waited too long for a version that their client has seen.
- * Either this replica lags, and another one may have the version. Or the client saw an uncommitted write that
- * was later lost (docs/PROTOCOL.md, trap 19).
+ * Fails the eventual and bounded reads that have waited too long for a version that their client has already
+ * seen. There are two possible causes. This replica may lag, and then another replica may have the version.
+ * Or the client saw an uncommitted write that was later lost (docs/PROTOCOL.md, trap 19).
  */
 export function giveUpBehindReads(replica: Replica, out: Outbox): void {
   const isLate = ({ since, request }: WaitingRead) =>
