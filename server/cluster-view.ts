@@ -68,14 +68,18 @@ export class ClusterView {
     return this.chains.some((config) => this.#isHalf(config))
   }
 
-  /** Calls `run` once the map has both configurations of every finished slot move. */
+  /**
+   * Calls `run` when the cluster map is up to date with every finished slot move, which means that it has the
+   * new configurations of both chains.
+   */
   afterMove(run: () => void): void {
     this.#waiting.push(run)
   }
 
   /**
-   * Records a server's addresses, and returns whether they have changed. They are kept after the registration
-   * expires, because no server moves while the coordinators are down.
+   * Records a server's addresses, and returns whether they have changed. The addresses are kept even after
+   * that server's registration has expired. They stay valid, because no server moves while the coordinators
+   * are down.
    */
   learnServer(registration: ServerRegistration): boolean {
     const { server, host, port, zone, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration

@@ -12,8 +12,8 @@ const BACKGROUND_MS = 10
 /** After this many timer ticks in which no replica had anything to do, the server slows down its timer. */
 const IDLE_TICKS = 8
 /**
- * An idle server's timer runs this many times slower. The factor must stay small enough that a heartbeat is
- * still sent within `4 * retryMs`.
+ * An idle server's timer runs this many times slower than usual. The factor must stay small enough that a
+ * heartbeat is still sent within `4 * retryMs`.
  */
 const RESTING_FACTOR = 4
 
@@ -44,9 +44,9 @@ export class Iteration {
    * Whether this event loop iteration still has time for background work, such as deleting expired keys. If
    * not, the replica that asks goes first in the next iteration.
    *
-   * Background work has this time limit of its own, and does not use the fair scheduler. Among a thousand
-   * connections it would get a thousandth of the time, and clients could write keys faster than it deletes
-   * them.
+   * Background work has this time limit of its own, and does not use the fair scheduler. There, among a
+   * thousand connections, it would get a thousandth of the time. Clients could then write keys faster than
+   * the background work deletes them.
    */
   get hasTime(): boolean {
     return this.#server.ports.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
@@ -61,8 +61,8 @@ export class Iteration {
 
   /**
    * Ends an event loop iteration. It runs the clients' queued requests, and then sends the messages and
-   * writes the log. If requests are left over from the last iteration, it also sends and writes once before
-   * them, so that replication does not wait for that backlog.
+   * writes the log. If requests are left over from the last iteration, there is an extra round of sending and
+   * writing before they run, so that replication does not wait for that backlog.
    */
   readonly end = (): void => {
     if (this.#isOver) return
@@ -140,7 +140,7 @@ export class Iteration {
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
     if (native.mapHolders.tick()) this.schedule()
-    replicas.confirmDurable() // also what was withheld while a store lagged
+    replicas.confirmDurable() // catches up if a slow store has delayed a confirmation
     replicas.stepAll({ type: 'tick' })
     if (options.rests === false || !replicas.areIdle) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)

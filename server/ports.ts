@@ -18,7 +18,7 @@ import type { DurableStore } from './storage/durable-store.ts'
 export interface DataServerPorts {
   /** A monotonic clock in milliseconds, for leases, and the wall-clock time at the last call of `nowMs`. */
   readonly clock: { nowMs(): number; readonly wallMs: number }
-  /** A clock for measuring the work of clients, which is read very often. Default: `clock`. */
+  /** A clock for measuring how long the clients' requests take. It is read very often. Default: `clock`. */
   readonly stopwatchMs?: () => number
   readonly timers: Timers
   readonly logger: Logger
@@ -63,7 +63,9 @@ export interface DataServerPorts {
 
 /** Counts what a server has sent to other servers, and the syncs of its log, since it started. */
 export interface Traffic {
-  /** Messages of the replication protocol. Several share a payload. */
+  /**
+   * The number of messages of the replication protocol. Several messages may be sent together in one payload.
+   */
   readonly messages: number
   readonly payloads: number
   readonly bytes: number
@@ -105,7 +107,7 @@ export interface ServerWal {
   /** Every record up to here is durable, as the fsync policy defines it. */
   readonly durablePosition: number
   readonly lastPosition: number
-  /** The fsync policy that applies now. Absent: the one that it was opened with. */
+  /** The fsync policy that applies now. If absent, the log still has the policy that it was opened with. */
   readonly policy?: FsyncPolicy
   /** Changes the policy while the server runs. */
   usePolicy?(policy: FsyncPolicy): void

@@ -34,8 +34,9 @@ export const PIECE_MS_MAX = 100
  */
 const CREDIT_MS = 10
 /**
- * A queue whose runs are short gets priority. After this many short runs in a row, one long run does not cost
- * it that priority, because the cause is probably garbage collection or a busy machine.
+ * A queue gets priority if its work usually takes little time. After this many short runs in a row, the queue
+ * keeps its priority even after one long run. That run was probably slowed by garbage collection or a busy
+ * machine.
  */
 const SHORT_RUNS_TRUSTED = 8
 /**
@@ -194,15 +195,16 @@ export class Scheduler {
     const { lastRunMs } = queue
     if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
     this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
-    // The priority (sparse) queues have used up their share of the time. Move those that still wait to the
-    // normal list. They may be slow too, and would delay short requests that arrive later.
+    // The priority (sparse) queues have used up their share of the time. Move the remaining priority queues
+    // to the normal list. They may turn out to be slow too, and would then delay short requests that arrive
+    // later.
     if (isSparse && this.#sparseMs <= 0)
       for (const other of this.#sparse.splice(0).reverse()) insert(this.#waiting, other)
     const shareMs = lastRunMs / (this.#waiting.length + 1)
     if (queue.hasWork) this.#enqueue(queue, this.#waiting)
-    // Advance the virtual time, but not beyond the time that the next waiting queue has used. A queue that
-    // wakes up starts just below the virtual time. If that were higher, the queue would no longer run before
-    // the busy queues.
+    // Advance the virtual time, but not beyond the time that the next waiting queue has used. An idle queue
+    // that gets new work starts just below the virtual time, and should run before the busy queues. With a
+    // higher virtual time, it would run after them.
     const nextMs = this.#waiting.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
     if (nextMs > this.#virtualMs) this.#virtualMs = Math.min(nextMs, this.#virtualMs + shareMs)
   }
@@ -236,7 +238,10 @@ export class Scheduler {
   }
 }
 
-/** Inserts a queue so that it runs after all queues that have used no more time. */
+/**
+ * Inserts a queue into a list that is ordered by used time. It will run after all queues that have used less
+ * time than it, or the same.
+ */
 function insert(list: Queue[], queue: Queue): void {
   let [low, high] = [0, list.length]
   while (low < high) {

@@ -123,8 +123,8 @@ function begin(
 }
 
 /**
- * Sends one block in each iteration, and then pauses for as long as the block took, so that a backup uses at
- * most half of one core.
+ * Streams a backup, one block in each event loop iteration. After each block it pauses for as long as that
+ * block took, so that a backup uses at most half of one core.
  */
 async function stream(
   response: ServerResponse,

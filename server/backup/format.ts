@@ -88,7 +88,10 @@ const CHECKSUM_BYTES = 4
 const ITEM_BYTES = 22
 /** The approximate size of the keys and values in one block of the backup file. */
 export const ITEMS_BYTES = 64 * 1024
-/** Longest payload. A block ends with the item that brings it to `ITEMS_BYTES`. */
+/**
+ * The largest payload of a block. It is above `ITEMS_BYTES`, because the item that crosses that size is still
+ * included.
+ */
 const PAYLOAD_BYTES_MAX = 2 * ITEMS_BYTES + ITEM_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX + 65_536 * ITEM_BYTES
 
 /** The file is not a backup, or it is damaged. */
@@ -167,8 +170,8 @@ export function jsonOf<Data>(schema: Schema<Data>, block: Block): Data {
 }
 
 /**
- * Divides a stream into blocks, with memory for one block only.
- * @param offset - position of the stream in the file, for messages.
+ * Splits a stream into blocks. It keeps only one block in memory at a time.
+ * @param offset - position of the stream in the file, for error messages.
  * @throws {BackupDamagedError} a checksum is wrong, or the stream ends within a block.
  */
 export async function* readBlocks(stream: AsyncIterable<Buffer>, offset = 0): AsyncGenerator<Block, void> {

@@ -19,8 +19,8 @@ import type { ServerContext } from '../context.ts'
  */
 const PROMPT_MS = 20
 /**
- * If a client is late to confirm that it has stopped caching a key, its user may cache no new keys for this
- * many times the delay.
+ * A penalty for a client that is late to confirm that it has stopped caching a key. Its user may cache no new
+ * keys for a while: the client's delay multiplied by this factor.
  */
 const PAUSE_FACTOR = 10
 
@@ -79,8 +79,8 @@ export class Delegations {
   }
 
   /**
-   * Records on disk that delegations exist, because after a restart the server must wait until they have
-   * expired.
+   * Records on disk that this server has let clients cache keys. After a restart, the server must wait until
+   * those permissions have expired.
    */
   #writeDown(): boolean {
     try {
@@ -170,8 +170,8 @@ class SlowHolders {
   }
 
   /**
-   * Records that a client has stopped caching a key. This answers a recall only if client, call, chain and
-   * key all match, because only then can the waiting write proceed.
+   * Records that a client has stopped caching a key. This counts as the answer to our request to stop (a
+   * recall) only if client, call, chain and key all match. Only then can the waiting write proceed.
    */
   returned(held: Held): void {
     const user = this.#clients.get(held.client)?.user

@@ -10,8 +10,8 @@ import type { DataServerStatus } from '../../protocol/status.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 
 /**
- * Timestamps are microseconds that wrap around after 18 minutes. So they fit into a small integer, which the
- * engine stores without an allocation.
+ * Timestamps are in microseconds, and wrap around after 18 minutes. So they fit into a small integer, which
+ * Node.js stores without an allocation.
  */
 const MICROS_MASK = 0x3fffffff
 /** Most replies that are buffered before they are added to the histograms. */

@@ -89,7 +89,10 @@ export class LocalCalls {
     return hosted.writesOrdered !== before
   }
 
-  /** Asks this server's replica for changes. `done` is as for `read`, and may be called much later. */
+  /**
+   * Asks this server's replica for a page of the changefeed. `done` is called exactly once, as described for
+   * `read`, but perhaps much later.
+   */
   changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
     const hosted = this.#hostOf(chain, command, done)
     if (hosted === null) return
@@ -123,9 +126,9 @@ export class LocalCalls {
    */
   #end<Failed extends Result>(done: (result: Failed) => void, result: Failed): void {
     const isMoved = result.type === 'failure' && result.code === 'WRONG_CHAIN'
-    // A replica may just have received a newer configuration from its neighbour. The server's map would
-    // normally get it at the end of the event loop iteration. Copy it now, because the caller needs it for
-    // the redirect.
+    // A replica may just have received a newer configuration from its neighbour. The server's cluster map
+    // would normally get that configuration at the end of the event loop iteration. Copy it now, because the
+    // caller needs the map to redirect its client.
     if (isMoved)
       for (const { config } of this.#server.replicas.values())
         if (config !== null) this.#server.view.learnConfig(config)

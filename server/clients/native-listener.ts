@@ -69,8 +69,8 @@ const sentBy = <Command extends ReadCommand | WriteCommand>(
 ): Command => (command.type === 'call' ? { senderGrants: grants, ...command } : command)
 
 /**
- * The permission check for the reply to a write, which never refuses. The user learns the outcome even if the
- * permission was revoked meanwhile.
+ * A permission check that never refuses. It is used for the reply to a write, so the user learns the outcome
+ * even if the permission was revoked meanwhile.
  */
 const MAY_HEAR = () => null
 
@@ -79,8 +79,8 @@ export class NativeListener {
   readonly mapHolders: MapHolders
   readonly #pending = new PendingCalls()
   /**
-   * Clients that have already been sent the cluster map with an error in this event loop iteration. Further
-   * errors to them omit the map.
+   * The clients that have already received the cluster map as part of an error reply in this event loop
+   * iteration. Further error replies to them omit the map.
    */
   readonly #redirected = new Set<string>()
   readonly #server: ServerContext
@@ -113,7 +113,8 @@ export class NativeListener {
         if (hosted === null) return
         const { options } = message
         // `lastMove` is the number of the last slot move that the client knows. Set it to 0 if it is absent,
-        // so that the replica always checks it. A scan with an outdated map could miss keys.
+        // so that the replica always checks whether the client's cluster map is current. A scan with an
+        // outdated map could miss keys.
         const command =
           message.command.type === 'scan'
             ? { lastMove: 0, ...message.command }
@@ -221,7 +222,8 @@ export class NativeListener {
       return this.#server.outgoing.toClient(client, { type: 'changes-reply', call, result })
     this.times.answered(pending.kind, pending.stamp)
     if (result.type === 'values' || result.type === 'page') {
-      // Check the output limit again, because many reads that waited for the tail may be answered at once.
+      // Check again whether too many replies are queued for this client. Many of its reads may have waited
+      // for the tail, and now be answered together.
       if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
       this.#server.outgoing.toClient(client, { type: 'read-reply', call, result })
     } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })

@@ -31,11 +31,11 @@ const RING_SIZE = 4096
 
 /**
  * The requests that wait for a replica's reply. Nearly all finish in the order in which they began, so a ring
- * buffer holds most of them. A map would add a tenth to the time of a read.
+ * buffer holds most of them. Using a `Map` instead would make a read a tenth slower.
  */
 export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
-  /** Requests whose position in the ring buffer was still occupied. */
+  /** The requests that are not in the ring buffer, because an older request still occupied their position. */
   readonly #others = new ShortLivedMap<RequestId, PendingCall>()
   readonly #users = new ShortLivedMap<Principal, number>()
   #requests = 0

@@ -94,7 +94,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     }
   }
 
-  /** Deletes the replica of a removed chain. If a crash interrupts that, the next start does it again. */
+  /**
+   * Deletes the replica of a removed chain. If a crash interrupts the deletion, the server repeats it at its
+   * next start.
+   */
   remove(chain: ChainId): void {
     const { view, log, ports } = this.#server
     if (!view.isRemoved(chain)) return
@@ -173,8 +176,8 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   }
 
   /**
-   * Updates the clock of a chain's replica and returns the replica. It is for events that are not part of a
-   * batch.
+   * Updates the clock of one chain's replica, and returns that replica. Use it before a single event. For a
+   * batch of requests, `tellTime` updates all clocks.
    */
   atPresentTime(chain: ChainId): ReplicaHost | undefined {
     const hosted = this.get(chain)

@@ -110,9 +110,10 @@ export interface ReplicaHost {
   // The remaining members are optional. They let the server save work, or report more.
 
   /**
-   * Counts the writes whose order is fixed, so that no later write can overtake them. If it grows during a
-   * `write` event, the client's next pipelined write can be submitted without waiting for the reply. Absent
-   * if the protocol does not fix the order before it replies.
+   * Counts the writes that have got their final place in the order of writes, so that no later write can
+   * overtake them. If the count grows during a `write` event, the server can submit the client's next
+   * pipelined write without waiting for the reply. Absent if the protocol does not fix the order before it
+   * replies.
    */
   readonly writesOrdered?: number
   /** Whether nothing has changed since the last tick, so that the next tick may be delayed. */
@@ -165,7 +166,10 @@ export type HostEvent =
   | { readonly type: 'durable'; readonly position: Position; readonly rewrites: number }
   /** The manager has written this configuration. It may be older than one that the replica knows. */
   | { readonly type: 'config'; readonly config: ChainConfig; readonly reason?: string | null }
-  /** The manager will not replace this server before this time. 0: it may do so at any time. */
+  /**
+   * The server's lease: the manager will not replace this server before `untilMs`. 0 means that there is no
+   * lease.
+   */
   | { readonly type: 'lease'; readonly untilMs: Millis }
   /** The server's session with the coordinators has expired. The replica must stop serving. */
   | { readonly type: 'session-lost' }

@@ -17,8 +17,8 @@ export interface IncarnationState {
   readonly number: Incarnation
   readonly askedMs: number
   /**
-   * Set while the server changes to a new coordinator session: the old session. It is kept until the server's
-   * registration is known to belong to the new one.
+   * The old coordinator session while the server changes to a new one, and otherwise null. It is kept until
+   * the server's registration is known to belong to the new session.
    */
   previous: CoordinatorClient | null
   /** The phase of the change to a new session, or null if no change is in progress. */
@@ -43,7 +43,7 @@ export const codeOf = (error: unknown): string | null =>
 
 /**
  * Whether an error means that the connection or the session is lost. The request is then repeated on the next
- * one.
+ * connection or session.
  */
 export const isGone = (error: unknown): boolean => {
   const code = codeOf(error)

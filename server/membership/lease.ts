@@ -13,8 +13,9 @@ const APACHE_ZXID_MIN = 2 ** 32
 export class Lease {
   readonly #touchLagMs: number
   /**
-   * The times at which recent lease renewals were sent, oldest first. The coordinators' leader has certainly
-   * counted the first one as a sign of life of the session, so the lease is measured from it.
+   * The times at which recent lease renewals were sent, oldest first. The lease is measured from the oldest
+   * one, because the coordinators' leader has certainly seen that renewal and restarted the session's
+   * timeout.
    */
   readonly #touches: number[]
 

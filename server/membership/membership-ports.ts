@@ -44,7 +44,7 @@ export interface MembershipServer {
   loseSession(): void
   beginIncarnation(incarnation: Incarnation): void
   learnServer(registration: ServerRegistration): void
-  /** Takes a configuration. Rejects if the chain's store cannot be opened. */
+  /** Passes a chain's configuration to the server. Rejects if the chain's store cannot be opened. */
   learnConfig(config: ChainConfig, reason: string | null): Promise<void>
   failStorage(error: Error): void
 }
@@ -62,8 +62,8 @@ export interface MembershipOptions {
    */
   readonly sessionTimeoutMs: number | null
   /**
-   * How late the coordinators' leader may learn of a renewal: one tick with Apache ZooKeeper, 0 with our
-   * coordinators.
+   * The longest delay until the coordinators' leader learns that this server has renewed its lease. It is one
+   * tick with Apache ZooKeeper, and 0 with our coordinators.
    */
   readonly touchLagMs: number
   /** The server's own fields of its registration. They are read again at each renewal. */

@@ -71,8 +71,8 @@ export class Membership {
 
   /**
    * Waits until no client may cache keys with a permission (a delegation) from this server any more. Call it
-   * before closing the session or registering again. The manager then removes the old replicas at once, and
-   * writes no longer wait for those clients.
+   * before closing the session or registering again. After either step, the manager immediately removes this
+   * server's old replicas, and writes would no longer wait for those clients.
    */
   async #delegationsEnd(): Promise<void> {
     while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
@@ -131,8 +131,9 @@ export class Membership {
   }
 
   /**
-   * Moves to a new session if the wanted timeout has changed. The comparison is with the requested timeout,
-   * because the coordinators may have granted a different one.
+   * Moves to a new coordinator session if the configured session timeout has changed. It compares the setting
+   * with the timeout that the current session requested. The granted timeout is of no use for that, because
+   * the coordinators may grant another value.
    */
   #followTimeout(incarnation: IncarnationState): void {
     if (
@@ -290,7 +291,7 @@ export class Membership {
         stat.ephemeralOwner === incarnation.client.session.sessionId &&
         earlier?.incarnation === incarnation.number
       ) {
-        incarnation.registered = true // the reply to our own create was lost
+        incarnation.registered = true // our create succeeded, but its reply was lost
         return
       }
       if (earlier === null) {
@@ -353,7 +354,7 @@ export class Membership {
     } catch (error) {
       if (isGone(error)) return
       if (codeOf(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
-      incarnation.registered = false // an operator removed it
+      incarnation.registered = false // an operator has deleted the registration
       await this.#register(incarnation)
     }
   }
@@ -374,9 +375,10 @@ export class Membership {
   }
 
   /**
-   * Logs a refusal by the coordinators once. The server keeps retrying, because no reply of the coordinators
-   * may stop a server that holds data. Possible causes are an ACL set by the manager, the secret of another
-   * cluster, or a quota. Without a lease, this server answers strong reads only with barriers.
+   * Logs that the coordinators have refused a request, unless the last refusal had the same code. Possible
+   * causes are an ACL set by the manager, the secret of another cluster, or a quota. The server keeps
+   * retrying, because a server that holds data must not stop whatever the coordinators reply. Meanwhile it
+   * has no lease, so it answers strong reads only after checking with the whole chain.
    */
   #onRefused(incarnation: IncarnationState, error: unknown): void {
     if (!(error instanceof CoordinatorError)) throw error
@@ -445,7 +447,10 @@ export class Membership {
     if (this.#incarnation !== null) this.#inBackground(this.#lookAtServer(this.#incarnation, server))
   }
 
-  /** Reads a registration when it appears. Do not watch its data, because every renewal rewrites it. */
+  /**
+   * Reads another server's registration when it appears. It sets no watch on the data, because every lease
+   * renewal rewrites the registration.
+   */
   async #lookAtServer(incarnation: IncarnationState, id: string): Promise<void> {
     const path = serverPath(id)
     if (incarnation.watched.has(path)) return
@@ -455,8 +460,8 @@ export class Membership {
       try {
         registration = registrationFromJson(decoder.decode((await incarnation.client.getData(path)).data))
       } catch (error) {
-        // Retry after a lost connection. No second event would announce this server, so we could never reply
-        // to it.
+        // Retry the read after a lost connection. The coordinators announce a new server only once, so
+        // without a retry we would never learn its address, and could never reply to it.
         if (codeOf(error) !== 'CONNECTION_LOSS' && codeOf(error) !== 'SESSION_MOVED') break
       }
     }

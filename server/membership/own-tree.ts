@@ -38,9 +38,9 @@ export const ownerOf = (znode: Pick<Znode, 'data'>): string | null => optionsOf(
 export class OwnTree {
   readonly #options: MembershipOptions
   /**
-   * The coordinator sessions that running calls of `find` have open, so that `stop` can close them. Several
-   * calls can run at once: one that was started to change the session timeout may still run when the old
-   * session is lost.
+   * The coordinator sessions that `find` currently has open. They are kept here so that `stop` can close
+   * them. There can be several: a `find` that was started to change the session timeout may still run when
+   * the old session is lost and another `find` begins.
    */
   readonly #clients = new Set<CoordinatorClient>()
   #stopped = false

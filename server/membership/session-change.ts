@@ -42,7 +42,7 @@ export async function changeSession(old: IncarnationState, owner: Owner): Promis
   // Rule: move-keeps-delegations
   while (server.isDelegating === true && owner.isCurrent(old)) await pause(owner, DELEGATIONS_PAUSE_MS)
   if (!owner.isCurrent(old) || found.client.state !== 'connected') {
-    old.change = null // the next renewal brings the lease back, and tries again
+    old.change = null // the next renewal restores the lease and retries the change of session
     return found.client.close()
   }
   await takeRegistration(owner.continueOn(found, old), old.client, owner)

@@ -150,8 +150,8 @@ const noMember = ({ name }: Principal): FrameError =>
 
 /** Whether a payload has messages between servers, as its first bytes say. */
 function isOfServer(payload: Uint8Array): boolean {
-  // This runs for every payload, so it avoids creating a `FieldReader` in the usual case. There, the payload
-  // has the cluster id near its start, after a length of one byte.
+  // This runs for every payload, so it avoids creating a `FieldReader` in the usual case. In that case the
+  // payload has the cluster id near its start, and the length of the id fits into one byte.
   const length = payload[1] ?? 0
   if (payload[0] === FAMILY.cluster && length < 0x80) return payload[2 + length] === FAMILY.chain
   if (payload[0] !== FAMILY.cluster) return payload[0] === FAMILY.chain

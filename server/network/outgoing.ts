@@ -20,8 +20,8 @@ const PAYLOAD_BYTES = 4 * 1024 * 1024
 
 /**
  * If more than this many bytes of replies wait to be sent to a client, its reads get an error instead of a
- * result. So even with the largest reply added, its queue stays below the transport's limit. At that limit
- * the connection would be closed, and the client would retry all its requests.
+ * result. This keeps the client's queue below the transport's limit, even when the largest reply is added.
+ * Reaching the transport's limit would close the connection, and the client would retry all its requests.
  */
 const UNREAD_BYTES_MAX = 24 * 1024 * 1024
 
@@ -76,7 +76,7 @@ export class Outgoing {
     return this.#refused.has(client)
   }
 
-  /** Whether a client has too much unread output to be sent more data. */
+  /** Whether so many replies are queued for this client that it must not be sent more data. */
   isFull(client: string): boolean {
     const waiting = this.carrier.waitingBytes?.(client) ?? 0
     return waiting + this.#toClients.bytesOf(client) > UNREAD_BYTES_MAX

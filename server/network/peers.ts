@@ -14,7 +14,9 @@ export class Peers {
   /** Called with each message that a Redis client of another server has published. */
   onPublished: (payload: Uint8Array) => void = () => {}
   readonly #server: ServerContext
-  /** Messages from one chain to another whose replicas are both here. */
+  /**
+   * Messages from one chain to another, where both the sending and the receiving replica are on this server.
+   */
   readonly #own: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
 
   constructor(server: ServerContext) {
@@ -36,8 +38,8 @@ export class Peers {
   }
 
   /**
-   * Delivers the messages that one chain has sent to another chain's replica on this same server. What the
-   * receivers send in response leaves in the next event loop iteration.
+   * Delivers the messages that one chain has sent to another chain's replica on this same server. Any replies
+   * are sent in the next event loop iteration.
    */
   deliverOwn(): void {
     const { id, replicas } = this.#server

@@ -116,7 +116,8 @@ function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOpt
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...events,
-    // Do not block while a store writes a batch, because the sync would wait for that batch too.
+    // Do not sync the log on the main thread while a store writes to the disk. The sync would also wait for
+    // that write, and block the thread meanwhile.
     mayBlock: () => !isStoreWriting() && events.mayBlock?.() === true,
   })
   function* records(): Generator<StoredRecord> {

@@ -50,8 +50,8 @@ interface ServerProcessOptions {
   /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
   readonly sessionTimeoutMs: number | null
   /**
-   * How late the coordinators' leader may learn of a renewal: one tick with Apache ZooKeeper, 0 with our
-   * coordinators.
+   * The longest delay until the coordinators' leader learns that this server has renewed its lease. It is one
+   * tick with Apache ZooKeeper, and 0 with our coordinators.
    */
   readonly touchLagMs: number
   readonly coordinators: readonly string[]
@@ -65,8 +65,8 @@ interface ServerProcessOptions {
   /** Port of the Redis listener. 0 selects a free port, and null disables the listener. */
   readonly redisPort?: number | null
   /**
-   * The second Redis port, for the chains that this server does not head. It is opened only if there are
-   * several chains. Default: `redisPort` plus `REPLICA_PORT_OFFSET`.
+   * The second Redis port, which serves the chains in which this server is not the head. It is opened only if
+   * there are several chains. Default: `redisPort` plus `REPLICA_PORT_OFFSET`.
    */
   readonly redisReplicaPort?: number | null
   /** Whether the Redis listener forwards requests for keys of other servers. */
@@ -220,7 +220,10 @@ async function stopAll({ server, membership, redis, http, tls, data, logger }: P
   logger.info('data server has stopped')
 }
 
-/** Redis Cluster uses this offset for its cluster bus, so firewalls often allow that port already. */
+/**
+ * The default distance between the first and the second Redis port. Redis Cluster uses the same offset for
+ * its cluster bus, so firewalls often allow that port already.
+ */
 const REPLICA_PORT_OFFSET = 10_000
 
 const replicaPortFor = (port: number): number => {
@@ -287,7 +290,10 @@ async function findCluster(options: ServerProcessOptions, ports: ControlPorts, d
   return { cluster, memory }
 }
 
-/** A server that remembers its cluster waits this long for the coordinators. */
+/**
+ * At its start, a server waits this long for the coordinators. If it has stored its cluster's options
+ * earlier, it then starts without the coordinators.
+ */
 const PATIENCE_MS = 5000
 
 /**
@@ -325,8 +331,8 @@ async function clusterOptions(
         return null
       })
       const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
-      // If the coordinators serve another cluster, start with the stored options of our own. The membership
-      // handles the mismatch.
+      // If the coordinators serve another cluster, start with the options that this server has stored for its
+      // own cluster. The class `Membership` handles the mismatch later.
       if (cluster !== null)
         return remembered && remembered.clusterId !== cluster.clusterId ? remembered : cluster
       if (isLate && remembered !== null) {

@@ -54,7 +54,7 @@ interface ChainTrack {
   flushedSeq: number
   /**
    * The newest `member` record, which says in which epoch the replica was a serving member. The log must keep
-   * that record until the store has the same epoch on the disk. Then this is null.
+   * that record until the store has the same epoch on the disk. After that, this field is null.
    */
   member: { readonly epoch: Epoch; readonly walPosition: number } | null
 }
@@ -125,7 +125,7 @@ export class ChainLog {
     this.#wal.write()
   }
 
-  /** Forgets a removed chain, so that its records no longer keep the log from being cut. */
+  /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */
   forget(chain: ChainId): void {
     this.#tracks.delete(chain)
   }
@@ -171,7 +171,7 @@ export class ChainLog {
       const newest = track.pending[count - 1]
       if (newest === undefined) continue
       track.pending.splice(0, count)
-      const { epoch, seq } = newest.position // copy, because `position` may be a whole entry
+      const { epoch, seq } = newest.position // copy the two fields, because `position` may be a whole entry
       durable.push([chain, { ...newest, position: { epoch, seq } }])
     }
     return durable

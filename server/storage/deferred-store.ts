@@ -13,8 +13,8 @@ import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /**
- * A store without readers applies entries in batches of this size, which is cheaper than a few in each
- * iteration.
+ * If no client reads from a store, it collects committed entries until they have this size, and applies them
+ * together. That is cheaper than applying a few in each event loop iteration.
  */
 const GATHERED_BYTES = 128 * 1024
 
@@ -110,9 +110,9 @@ export class DeferredStore implements DurableStore {
   }
 
   /**
-   * Whether the store may hold parts of collections, such as hash fields. Unlike the other getters, it does
-   * not first apply the delayed entries, because the head calls it at every write. The head finds the parts
-   * in those entries through its log.
+   * Whether the store may hold parts of collections, such as hash fields. Unlike the other getters, this one
+   * does not first apply the delayed entries, because the head calls it at every write. That is safe, because
+   * the head also checks its log, which has those entries.
    */
   get hasParts(): boolean {
     return this.#store.hasParts

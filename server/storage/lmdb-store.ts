@@ -124,7 +124,7 @@ export class LmdbStore implements DurableStore {
     }
     this.#file = new StoreFile(options.path)
     // If there is no file yet, mark the in-memory changes (the overlay) as if the store had just been
-    // cleared. Reads then skip LMDB, and the first batch creates the file.
+    // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load()
     else this.#active.clear()
   }
@@ -273,8 +273,8 @@ export class LmdbStore implements DurableStore {
 
   /**
    * Looks up a key in the overlays, which hold the changes that are not in LMDB yet. @returns `undefined` if
-   * the caller must read LMDB. Returns `null` if the key is absent because the store was cleared, which LMDB
-   * does not show yet.
+   * the caller must read LMDB. Returns `null` if the key is absent because the store was cleared, although
+   * LMDB may still have the old data.
    */
   #overlaid(key: Key): OverlaidItem | null | undefined {
     return this.#active.items.get(key) ?? this.#overlaidBelow(key)
@@ -447,7 +447,8 @@ export class LmdbStore implements DurableStore {
    */
   #fail(cause: unknown): void {
     const { path } = this.#options
-    // LMDB reports an I/O error if the disk has room for only a part of a write.
+    // If the disk fills up in the middle of a write, LMDB reports only a general I/O error. So check whether
+    // the disk is full.
     const why = isDiskFull(path) ? 'ENOSPC: no space left on device' : asError(cause).message
     this.#failure = new Error(`the store in ${path} cannot be written: ${why}`, { cause })
     this.#options.onFailure?.(this.#failure)

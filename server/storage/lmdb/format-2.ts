@@ -10,7 +10,7 @@ import { DATABASES, PreparedWrites } from './prepared-writes.ts'
 import { STAMP_BYTES } from './stored-items.ts'
 import { writeChunks } from './writer-thread.ts'
 
-/** Rows that are held in memory together. */
+/** The conversion holds this many rows in memory at a time. */
 const ROWS_AT_ONCE = 1024
 
 /**
@@ -34,9 +34,9 @@ export function convertFormat2(root: RootDatabase, putFormat: (writes: PreparedW
 }
 
 /**
- * Yields the rows whose keys are longer than `SEGMENT_BYTES`, which must be converted. The conversion adds
- * marker rows with long keys meanwhile. They are never yielded, because they sort before the point that the
- * scan has reached.
+ * Yields the rows whose keys are longer than `SEGMENT_BYTES`, which must be converted. Meanwhile, the
+ * conversion inserts helper rows of the new format (markers), whose keys are long too. Those are never
+ * yielded, because they sort before the point that the scan has reached.
  */
 function* longRows(database: BinaryDatabase): Generator<readonly [PhysicalKey, Buffer], void> {
   for (let start = ''; ; ) {

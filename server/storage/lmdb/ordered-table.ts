@@ -50,7 +50,8 @@ export function openBinary(
   name: DatabaseName,
   encoder?: typeof UNCOPIED,
 ): BinaryDatabase {
-  // The library's type of these options lacks `keyEncoder`, which it documents for every database.
+  // The library documents the option `keyEncoder` for every database, but its types allow it only for the
+  // root database. So use the root's type here.
   const options: RootDatabaseOptions & { name: string } = {
     name,
     encoding: 'binary',
@@ -123,8 +124,9 @@ export class OrderedTable {
 }
 
 /**
- * Returns where a key that is too long for LMDB is stored: its row in the sub-database `tails`, and one
- * marker row for each earlier segment of the key (see `physical-keys.ts`).
+ * Returns where a key that is too long for LMDB is stored. Such a key is split into segments. The last
+ * segment is a row in the sub-database `tails`. Each earlier segment has a *marker*, a row that keeps the
+ * key's place in the sort order (see `physical-keys.ts`).
  */
 function pathOf(name: TableName, key: string): { readonly row: PhysicalKey; readonly markers: Marker[] } {
   const markers: Marker[] = []

@@ -12,8 +12,8 @@ export interface OverlaidItem {
   version: Seq
   expiresAtWallMs: Millis
   /**
-   * The expiry time of the version that this item replaces, or 0. Its row in the expiry index must be
-   * deleted.
+   * The expiry time of the older version that this item replaces, or 0. It is needed to delete that version's
+   * row from the expiry index.
    */
   readonly beneathExpiresAtWallMs: Millis
 }

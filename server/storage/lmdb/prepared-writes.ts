@@ -21,8 +21,8 @@ const CHUNK_BYTES = 256 * 1024
 const HEADER_BYTES = 7
 const REMOVAL = -1
 /**
- * A flag in the first byte of an encoded write, which otherwise holds the number of the database. It says
- * that the write updates a marker row for long keys (see `Marker`).
+ * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
+ * that the write updates a *marker*: a row that stands in for keys that are too long for LMDB (see `Marker`).
  */
 const MARKER_FLAG = 0x80
 
@@ -37,8 +37,9 @@ export class PreparedWrites {
   #chunk = Buffer.allocUnsafeSlow(0)
   #used = 0
   /**
-   * The marker rows for long keys that must be updated at the end of the transaction, by their `branch`. A
-   * marker for a later segment of a key comes after the marker for the earlier segment.
+   * The *markers* that must be updated at the end of the transaction, by their `branch`. A marker is a row
+   * that stands in for one segment of keys that are too long for LMDB. In this map, the markers of a key are
+   * in the order of its segments.
    */
   readonly #markers = new Map<string, Marker>()
 
@@ -66,8 +67,9 @@ export class PreparedWrites {
 
   /** Returns all writes in their order. No two chunks share memory, and no write spans two chunks. */
   end(): Uint8Array<ArrayBuffer>[] {
-    // A very long key has one marker row for each segment but the last. Update the markers of later segments
-    // first. A marker is kept only if rows exist under it, and the next segment's marker is such a row.
+    // A key that is too long for LMDB is split into segments, and each segment but the last has a *marker*
+    // row. Update the markers of later segments first. A marker is kept only if rows exist under it, and the
+    // next segment's marker is such a row.
     for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
       this.#add(DATABASES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
       PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#used - 1 - branch.length)

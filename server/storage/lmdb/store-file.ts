@@ -20,8 +20,9 @@ import { runInWriter } from './writer-thread.ts'
 const FORMAT = 3
 const PAGE_BYTES = 4096
 /**
- * The size of the memory map, which uses address space and not memory. The library would grow a smaller map,
- * but it keeps each old map, and the resident size would then count the same pages several times.
+ * The size of LMDB's memory map. It can be large, because it uses only address space and not memory. With a
+ * smaller size, the library would create larger maps as needed and keep the old ones. The process's resident
+ * size would then count the same pages several times.
  */
 const MAP_BYTES = 64 * 1024 ** 3
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
@@ -118,7 +119,7 @@ export class StoreFile {
     return this.#opened
   }
 
-  /** Returns null where no batch has been written yet. */
+  /** Reads the store's metadata. Returns null if nothing has been written to the file yet. */
   readMeta(): OverlayMeta | null {
     return metaIn(this.#file.state, this.#path)
   }

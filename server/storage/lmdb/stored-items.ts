@@ -38,7 +38,7 @@ export class StoredItems {
     return bytes === undefined ? null : { version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
   }
 
-  /** Yields everything from `start` in byte order, for `itemIn` to read. */
+  /** Yields all rows in byte order, beginning at the key `start`. `itemIn` decodes a row. */
   from(start: Key, transaction?: Transaction): Generator<Row, void> {
     return this.#table.from(start, transaction)
   }
@@ -99,8 +99,8 @@ let slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
 let slabUsed = 0
 
 /**
- * Copies a value. Small values share one buffer, because an ArrayBuffer of their own would cost more than the
- * rest of a read.
+ * Copies a value. The copies of small values share one buffer, because allocating an ArrayBuffer for each
+ * would cost more than all other work of a read.
  */
 function copyOf(bytes: Buffer, from: number): Uint8Array {
   const length = bytes.length - from
