@@ -172,7 +172,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.server.log.onStoreFlushed(this.chain, upTo, NO_EPOCH)
   }
 
-  /** Makes the store durable. One `store-flushed` event answers each call, in order. */
+  /** Starts to write the store to the disk. Each call later causes one `store-flushed` event, in order. */
   flushStore(): void {
     this.store
       .flush()

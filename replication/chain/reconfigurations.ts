@@ -9,7 +9,10 @@ import { type ChainConfig, headOf } from '../../protocol/chain-config.ts'
 import { type Epoch, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../../runtime/logger.ts'
 
-/** If no write commits within this time, the line is logged without the duration of the stall. */
+/**
+ * A configuration change is logged together with how long writes were stalled. If no write commits within
+ * this time, it is logged without that duration.
+ */
 const QUIET_MS = 5000
 
 export class Reconfigurations {
@@ -36,7 +39,7 @@ export class Reconfigurations {
     this.#logger = logger
   }
 
-  /** Notes the reason that the coordinators' znode gives for a configuration. */
+  /** Remembers why a configuration was written. The reason comes from its znode at the coordinators. */
   heardWhy({ epoch }: ChainConfig, reason: string | null): void {
     if (reason !== null) this.#why = { epoch, reason }
   }

@@ -116,9 +116,9 @@ function leastDurable({ config, replica, links }: PrimaryBackup, without: Server
 }
 
 /**
- * Sends each backup the entries that it lacks. A message also says how far the log is durable at the other
- * members. That number is updated only when entries or a heartbeat are due, so that it causes no extra
- * message.
+ * Sends each backup the entries that it lacks. Each message also carries the last seq that is durable at the
+ * other members. A change of that seq causes no message of its own: it is sent with the next entries or
+ * heartbeat.
  */
 export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state

@@ -85,8 +85,9 @@ function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: 
 }
 
 /**
- * Answers the waiting reads at the end of an iteration. Without a lease, it first sends a barrier to all
- * backups. Reads that arrive meanwhile share the next round.
+ * Answers the waiting reads at the end of an event loop iteration. A primary without a lease first asks all
+ * backups to confirm that it is still the primary (a barrier). Reads that arrive meanwhile share the next
+ * barrier.
  */
 export function askBackups(state: PrimaryBackup, out: Outbox): void {
   const { replica, config } = state

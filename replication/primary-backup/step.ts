@@ -64,7 +64,7 @@ export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): vo
       return onClearedRead(state, event, out)
     case 'returned':
     case 'changes':
-      return // this protocol does not declare these operations
+      return // primary/backup supports neither client caches nor the changefeed
     case 'write':
       return onWrite(replica, event, out)
     case 'message':
@@ -113,8 +113,8 @@ function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
   if (config.chain !== replica.chain || config.epoch <= (state.config?.epoch ?? -1)) return
   const wasPrimary = isPrimary(state)
   state.config = config
-  // Reset `upstreamDurable`, because it described the members of the old epoch. The primary sends it again
-  // with each heartbeat.
+  // Reset `upstreamDurable`, which says how far the log is durable at the other members. Its value was about
+  // the members of the old epoch. The primary sends a new value with each heartbeat.
   replica.upstreamDurable = replica.log.commit.seq
   onConfig(replica, viewOf(config, replica.self), out)
   takeBackRound(state)

@@ -26,8 +26,8 @@ export class Housekeeping {
   }
 
   /**
-   * Called when a cleanup command was applied or refused. An earlier leader may have proposed that command,
-   * so the count may already be 0.
+   * Counts down the pending cleanup commands when one was applied or refused. The count may already be 0,
+   * because an earlier leader may have proposed that command.
    */
   done(): void {
     if (this.#pending > 0) this.#pending--

@@ -69,8 +69,8 @@ export class Loyalty {
   #leaderHeard = false
 
   /**
-   * Starts from the current time, because the process may have received a leader's message just before it
-   * restarted.
+   * A new process refuses to vote at first, as if a leader's message had just arrived. It may really have
+   * received one just before it restarted.
    */
   constructor(nowMs: Millis) {
     this.#heardAtMs = nowMs

@@ -29,9 +29,9 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
 }
 
 /**
- * How long a member refuses to vote after a message from the leader. It is the shortest time that an election
- * timeout can really take. That is one tick less than the configured number, because the first tick may come
- * right after the message.
+ * How long a member refuses to vote after a message from the leader. It equals the shortest real duration of
+ * an election timeout. That duration is one tick less than `electionTicksMin`, because the first tick may
+ * come right after the message.
  */
 export const ELECTION_MIN_MS = (QUORUM_RAFT_LIMITS.electionTicksMin - 1) * QUORUM_TICK_MS
 /**

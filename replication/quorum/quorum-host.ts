@@ -245,7 +245,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
         return // Raft detects failures by itself
       case 'returned':
       case 'changes':
-        return // this protocol does not declare these operations
+        return // the Raft protocols support neither client caches nor the changefeed
       default:
         return unreachable(event)
     }
@@ -311,8 +311,9 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     const meta = { lastIndex: at.seq as number, lastTerm: at.epoch as number } as SnapshotMeta
     this.#stepped((host) => {
       const { log } = host.raft
-      // Ignore an older snapshot. Also ignore a snapshot received from a leader, which has its own log
-      // record.
+      // The flushed store serves as Raft's snapshot. Ignore the flush if it is not newer than the current
+      // snapshot. Also ignore it if the store's content came from the leader's snapshot, which has its own
+      // log record.
       if (meta.lastIndex > log.snapshot.lastIndex && log.termAt(meta.lastIndex) === meta.lastTerm)
         host.onCompacted(meta)
     })

@@ -7,8 +7,8 @@ import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { encodedRecord } from '../base-host.ts'
 
 /**
- * The type of a record that cancels all earlier records, except the term and the vote. The store is then
- * empty, and the leader will send a snapshot.
+ * The type of a log record that cancels all earlier records, except Raft's term and vote. It is written when
+ * the member empties its store. The leader will then send a snapshot.
  */
 const FORGET = 255
 const NO_BYTES = new Uint8Array(0)
@@ -47,7 +47,9 @@ export class QuorumLog implements RecordLog {
     return this.#last
   }
 
-  /** Holds back later records until `stateFlushed`, because a snapshot is being written to the disk. */
+  /**
+   * Holds back new log records while a snapshot is being written to the disk. `stateFlushed` releases them.
+   */
   awaitState(): void {
     this.#replacing.push([])
   }

@@ -43,7 +43,7 @@ export class ReadRounds {
     return id
   }
 
-  /** Takes the reads that may be answered now. */
+  /** Removes and returns the reads that waited for the request `id` to the Raft core. */
   ready(id: ReadId): readonly WaitingRead[] {
     const reads = this.#asked.get(id) ?? []
     this.#asked.delete(id)

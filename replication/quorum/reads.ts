@@ -78,8 +78,8 @@ export class QuorumReads {
   }
 
   /**
-   * Whether this member's store is fresh enough to answer the read at once. If not, the read asks the leader
-   * like a strong read. Its result is then never older than what the client has already seen.
+   * Whether this member's store is fresh enough to answer the read immediately. If it is not, the read asks
+   * the leader, as a strong read does. So a client never gets an older result than it has already seen.
    */
   #mayAnswerHere({ consistency, atLeast }: ReadOptions): boolean {
     const { nowMs, heardAtMs, store } = this.#quorumHost

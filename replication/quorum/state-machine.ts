@@ -157,9 +157,9 @@ function answerWithout(
     return failure('BAD_ARGUMENT', message)
   }
   const isFull = results.count >= limits.sessionResultsMax || results.bytes >= limits.sessionResultBytesMax
-  // Refuse a write if its session stores too many results, but never the client's oldest unanswered request.
-  // The client can confirm results only up to that request, so later results cannot be dropped before it is
-  // answered.
+  // Refuse a write if its session stores too many results, unless it is the client's oldest unanswered
+  // request. A client confirms results in order, and only confirmed results are dropped. So the session
+  // cannot shrink until that request is answered.
   if (!isFull || requestNumber === answeredBelow)
     return refuseUnlessLogged(identity, (earlier) => results.result(earlier))
   return failure(

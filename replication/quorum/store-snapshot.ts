@@ -13,7 +13,7 @@ import { joined } from '../../protocol/joined.ts'
 
 const PAGE_BYTES = 256 * 1024
 const ITEMS_PER_PAGE = 1_000
-/** One session may hold many results, so a page has one session. */
+/** Each page of a snapshot has only one client session, because one session may hold many write results. */
 const SESSIONS_PER_PAGE = 1
 const LENGTH_BYTES = 4
 const CHAIN = asChainId('store')
