@@ -17,7 +17,7 @@ const PERIOD_US = 100_000
 const QUOTA_US_MIN = 1000
 
 /**
- * @param options - replacements for the kernel's lists of mounts and groups, for tests.
+ * @param options - for tests: replacements for the kernel's lists of mounts and of control groups.
  * @throws if the CPU cannot be limited. The error gives the reason.
  */
 export function openCpuQuota(options: { mounts?: string; ownGroups?: string } = {}): CpuQuota {
@@ -57,7 +57,8 @@ function mounted(mounts: string, ownGroups: string, version: 1 | 2): string | nu
     .find(([number, controllers = '']) => (version === 1 ? isCpu(controllers) : number === '0'))
   const folder = join(root, own?.[2] ?? '')
   if (version === 2 && !isListed(join(root, 'cgroup.controllers'))) return null
-  // In a container the path may be the host's. The container's own group is then the root of the mount.
+  // Inside a container, the kernel may report our control group's path on the host, which does not exist
+  // here. The container's own group is then the root of the mount.
   return existsSync(folder) ? folder : root
 }
 
@@ -110,7 +111,8 @@ export class CpuQuota {
 
   /** Moves all remaining processes back to the parent group and removes our groups. Never throws. */
   close(): void {
-    // The folder also lists the kernel's own files. They are not groups, so removing them fails harmlessly.
+    // The folder also holds the kernel's control files. They are not control groups, so the attempt to remove
+    // them fails harmlessly.
     for (const name of unless(() => readdirSync(this.#folder), [])) {
       const group = join(this.#folder, name)
       const processes = textOf(join(group, 'cgroup.procs')).split('\n').filter(Boolean)

@@ -10,7 +10,7 @@ import { readShare } from './workloads.ts'
 
 /** Time for a load process to connect and disconnect. */
 const AROUND_A_POINT_MS = 150
-/** Records per second, and bytes per second, while a store is filled. */
+/** The assumed speed at which a store is filled before a measurement, in records and in bytes per second. */
 const LOADED_PER_SECOND = 15_000
 const LOADED_BYTES_PER_SECOND = 30_000_000
 /**

@@ -21,8 +21,8 @@ const named = (workload: WorkloadSpec, name: string): WorkloadSpec => ({ ...work
 
 const VALUE_SIZES = [16, 100, 1000, 10_000, 100_000, 1_000_000]
 /**
- * The number of records for values of this size. They add up to at most about 32 MB, so that large values
- * fill neither the disk nor the memory of a small machine.
+ * Returns how many records to store if each value has this size. The records add up to at most about 32 MB,
+ * so that large values fill neither the disk nor the memory of a small machine.
  */
 const recordsOfSize = (bytes: number) => Math.max(20, Math.min(RECORDS, Math.floor(32_000_000 / bytes)))
 
@@ -49,7 +49,7 @@ const AT_HOME: Experiments = {
       return { workload: named(workload, `${readPercent} % reads of one key`) }
     }),
   /**
-   * Reads a hundred keys that a second load overwrites all the time, so nearly every read finds a dirty
+   * Reads a hundred keys while a second load keeps overwriting them, so nearly every read finds a dirty
    * version. For comparison, the same reads are first measured without the writes.
    */
   'reads-under-writes': ({ valueBytes, outstanding }) => {
@@ -82,8 +82,8 @@ export function pointsAtHome(experiments: Iterable<Experiment>, options: PlanOpt
 
 /**
  * Plans the measurements for a durability setting that is weaker than the system's normal one. Durability
- * affects only writes, so read-only loads are left out. Mixes of reads and writes run only for `relaxed`
- * (periodic disk syncs), because some other systems have no stronger setting.
+ * affects only writes, so read-only loads are left out. Mixes of reads and writes are measured only with
+ * `relaxed` (periodic disk syncs), because that is the strongest setting of some third-party stores.
  */
 export function pointsElsewhere(durability: Visit['durability'], options: PlanOptions): PlannedPoint[] {
   const { valueBytes, outstanding } = options
@@ -114,8 +114,8 @@ function pointsOf(experiment: Experiment, shapes: readonly Shape[], options: Pla
 }
 
 /**
- * True if a system takes part in an experiment that is only for the systems in `ids`. A system that the user
- * named explicitly takes part too.
+ * True if this system takes part in an experiment. `ids` lists the systems that the experiment is meant for.
+ * A system that the user named explicitly takes part too.
  */
 export const isIn = ({ id }: SystemShape, ids: readonly string[], { systems }: PlanOptions): boolean =>
   ids.includes(id) || (systems?.includes(id) ?? false)
@@ -205,8 +205,8 @@ function keyCountPoints({ id }: SystemShape, options: PlanOptions): PlannedPoint
 }
 
 /**
- * The roles of the processes that the failure experiment kills. The key is a system's id. A system that is
- * not listed by id uses the entry of its kind: `catenary`, or `peer` for third-party stores.
+ * For each system, the roles of the processes that the failure experiment kills. A system is looked up by its
+ * id. If the id is not listed, the entry `catenary` applies to our systems, and `peer` to third-party stores.
  */
 const PARTS_OF: Readonly<Record<string, readonly string[]>> = {
   'catenary-craq': ['head', 'middle', 'tail'],
@@ -238,8 +238,8 @@ function failureVisits(system: SystemShape, options: PlanOptions, plain: Conditi
   const workload = (readPercent: number, name: string) =>
     named(mix(readPercent, { valueBytes: options.valueBytes }), name)
   const points = (PARTS_OF[id] ?? PARTS_OF[kind] ?? []).flatMap((part) => {
-    // The writes run as a separate load. In a mixed load, blocked writes would soon fill the limit of
-    // operations in flight, and no more reads would be sent.
+    // The writes run as a separate load, beside the reads. If one load sent both, blocked writes would soon
+    // reach its limit of operations in flight, and it would send no more reads.
     const beside = { workload: workload(0, `kill the ${part}${WRITES_MEANWHILE}`), loop: closed(8) }
     const shape = { workload: workload(100, `kill the ${part}`), outstanding: 8, beside }
     const fault = { part, killAtMs, restartAtMs }

@@ -9,7 +9,7 @@ import { medianOf } from './statistics.ts'
 const SYNCS = 101
 const BLOCK_BYTES = 4096
 
-/** Takes about a second if the disk is slow. */
+/** Describes this machine for the report. It takes about a second if the disk is slow. */
 export function describeMachine(directory: string): Machine {
   mkdirSync(directory, { recursive: true })
   const processors = cpus()

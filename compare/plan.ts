@@ -25,7 +25,10 @@ const ROUNDS_OF_MAIN = 5
  * writes and mixes.
  */
 const MAIN_SYSTEMS = [OURS, 'etcd', 'zookeeper', 'jetstream', 'redis', 'redis-wait']
-/** The further experiments that get the most rounds (`ROUNDS_OF_MAIN`), but only for Catenary with CRAQ. */
+/**
+ * The experiments besides `headline` that are repeated `ROUNDS_OF_MAIN` times. This applies only to Catenary
+ * with CRAQ.
+ */
 const MAIN_SWEEPS: readonly Experiment[] = ['read-scaling', 'reads-under-writes']
 /** Number of rounds of the basic experiment (`headline`) for the systems that are not in `MAIN_SYSTEMS`. */
 const ROUNDS_OF_OTHERS = 3
@@ -49,8 +52,8 @@ export function makePlan(systems: readonly SystemShape[], options: PlanOptions):
   const rounds = Math.max(0, ...pairs)
   const visits: Visit[] = []
   for (let round = 1; round <= rounds; round++)
-    // Rotate the order of the systems in each round. A system leaves the machine's caches and unwritten disk
-    // pages to the next one, and this should not affect the same system in every round.
+    // Rotate the order of the systems in each round. A system may leave full caches and unwritten disk pages
+    // behind, which affect the system that runs next. That should not be the same system in every round.
     for (const system of rotated(chosen, round - 1)) {
       const now = new Set([...wanted].filter((experiment) => round <= roundsOf(system, experiment)))
       visits.push(...visitsOf(system, now, options, round))

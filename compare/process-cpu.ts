@@ -2,7 +2,9 @@ import { readFileSync } from 'node:fs'
 
 /** /proc reports CPU time in hundredths of a second, whatever tick rate the kernel uses internally. */
 const TICKS_PER_SECOND = 100
-/** Field indexes in /proc/<pid>/stat, counted from the state, which follows the program's name. */
+/**
+ * Field indexes in /proc/<pid>/stat. Index 0 is the process state, the first field after the program's name.
+ */
 const USER = 11
 const SYSTEM = 12
 
@@ -21,10 +23,10 @@ export function cpuSecondsOf(pid: number): number | null {
 }
 
 /**
- * Memory of a process in bytes. A page that several processes share is divided among them, so that figures
- * add up.
+ * Memory of a process in bytes. A page that several processes share is divided among them, so that the sum
+ * over all processes counts it once.
  *
- * @returns null where there is no such process, or no /proc.
+ * @returns null if there is no such process, or no /proc.
  */
 export function memoryBytesOf(pid: number): number | null {
   const kib = /^Pss:\s+(\d+) kB$/m.exec(textOf(`/proc/${pid}/smaps_rollup`))?.[1]

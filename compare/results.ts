@@ -89,8 +89,8 @@ export interface Point {
   readonly system: string
   readonly experiment: Experiment
   /**
-   * Short name of the variant of the system: how reads are made (`any replica`, `leader, ReadIndex`,
-   * `serializable`).
+   * A short name for the way in which the system serves reads: `any replica`, `leader, ReadIndex`,
+   * `serializable`.
    */
   readonly variant: string
   readonly level: ReadLevel

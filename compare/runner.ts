@@ -27,7 +27,8 @@ export interface RunnerTools {
     how: { signal: AbortSignal; onSpan?: () => void; isBeside?: true },
   ): Promise<LoadResult>
   /**
-   * Stops the load processes, so that the next system does not get code that was JIT-compiled for this one.
+   * Stops the load generator processes. Otherwise the next system would be measured with a load generator
+   * whose code was JIT-compiled for the previous system.
    */
   endLoads(): void
   /** CPU time that a process has used so far, or null if it has exited. */
@@ -52,7 +53,7 @@ export interface RunnerProgress {
   measured(point: Omit<Point, 'runs'>, run: Run): void
   /** Advances the progress by this much of the plan's estimated time. */
   spent(ms: number): void
-  /** Advances the progress for work that an earlier, interrupted run has already done. */
+  /** Advances the progress bar for work that is skipped because an interrupted run has already done it. */
   skipped(ms: number): void
   problem(system: string, what: string): void
 }
@@ -72,8 +73,8 @@ const UNLIMITED_PERCENT = 100_000
 /** A target rate counts as reached if the measured rate is at least this share of it. */
 const REACHED = 0.97
 /**
- * After this many failed measurements, the remaining ones for this start of the system (this visit) are
- * skipped, even if the system still runs.
+ * After this many failed measurements, the runner skips the remaining measurements of this visit (one start
+ * of a system), even if the system still runs.
  */
 const FAILED_POINTS_MAX = 2
 
@@ -88,7 +89,7 @@ export async function runPlan(options: RunnerOptions): Promise<'done' | 'interru
     const failed = failures.get(condition) ?? 0
     if (store.results.finished.includes(key)) progress.skipped(visitMs(visit))
     else if (system === undefined) continue
-    // Skip a configuration that has already failed completely twice.
+    // Skip this configuration of the system if it has been tried twice without any successful measurement.
     else if (failed >= 2) progress.spent(visitMs(visit))
     else {
       const outcome = await new VisitRun(system, visit, options).run()
@@ -219,7 +220,10 @@ class VisitRun {
     return failed === 0
   }
 
-  /** True if this run resumes an interrupted one, and that run has already made this measurement. */
+  /**
+   * True if the comparison was interrupted and resumed, and this measurement was made before the
+   * interruption.
+   */
   #isMeasured(point: PlannedPoint, variant: Variant): boolean {
     const { store } = this.#options
     return point.experiments.every(
@@ -438,7 +442,7 @@ function variantsFor(
 ): readonly Variant[] {
   const way = wanted === 'attached' ? variants.find(({ attached }) => attached !== undefined) : undefined
   if (way?.attached) return [{ ...way, target: { kind: 'clients', clients: way.attached } }]
-  // A workload without reads is the same in every read mode, so it is measured only once.
+  // The read mode (such as "any replica") does not affect a workload without reads, so use only one mode.
   return wanted === 'all' && readShare(workload) > 0 ? variants : variants.slice(0, 1)
 }
 

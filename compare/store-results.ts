@@ -52,8 +52,8 @@ export class ResultsStore {
   }
 
   /**
-   * Stores the description of a system, unless it has one already. A later start of the system may have
-   * another number of replicas, but that number is stored with the measurements.
+   * Stores the description of a system, unless one is already stored. One description is enough even if the
+   * system is later started with more or fewer replicas, because each measurement records that number.
    */
   addSystem(record: SystemRecord): void {
     if (!this.results.systems.some(({ id }) => id === record.id)) this.results.systems.push(record)

@@ -40,7 +40,10 @@ const cpuUsOf = (point: Point) =>
 /** Memory of all server processes together, in bytes. */
 export const memoryOf = (point: Point) => over(point, ({ serverMemoryBytes }) => serverMemoryBytes ?? null)
 
-/** The share of one core that the load generator used. Near 1, it was the bottleneck. */
+/**
+ * The share of one core that the load generator used. A value near 1 means that the load generator was the
+ * bottleneck.
+ */
 export const clientShareOf = (point: Point) =>
   over(point, ({ load }) => (load.seconds === 0 ? null : load.clientCpuSeconds / load.seconds))
 
@@ -101,7 +104,10 @@ export interface Contest {
   readonly workload: string
   readonly outstanding: number
   readonly group: Group
-  /** Loads with many operations in flight compare rates. Loads with one compare latencies. */
+  /**
+   * How the systems are ranked: by throughput if many operations are in flight, and by latency if only one
+   * is.
+   */
   readonly measure: 'rate' | 'latency'
   readonly entries: readonly Entry[]
 }

@@ -63,7 +63,10 @@ export interface System {
   readonly id: string
   readonly title: string
   readonly kind: 'catenary' | 'peer'
-  /** The number of read modes, and the time to start and stop on an idle machine. Used only for estimates. */
+  /**
+   * The number of read modes (`ways`), and the time to start and stop the system on an idle machine. They are
+   * used only to estimate how long a comparison takes.
+   */
   readonly effort: { readonly ways: number; readonly startMs: number }
   /** True if the system is measured only when the user names it. Default: false. */
   readonly onlyIfNamed?: boolean

@@ -54,7 +54,7 @@ export function contestRows(contest: Contest): string[][] {
   ])
 }
 
-/** Writes a ratio as a number above 1, with the word that says which side is better. */
+/** Formats a ratio between two systems as a factor above 1, with a word that says which system is better. */
 function comparedText(ratio: number): string {
   if (ratio > 0.97 && ratio < 1.03) return 'the same'
   return ratio > 1 ? `${timesText(ratio)} better` : `${timesText(1 / ratio)} worse`

@@ -13,12 +13,14 @@ export interface PlannedPoint {
   readonly loop: Loop
   readonly x: number | null
   /**
-   * The read modes to measure. `first`: only the system's first mode, for experiments that are not about read
-   * modes. `attached`: the first mode in which each replica has its own client, if there is one.
+   * Which of the system's read modes (such as "any replica") to measure. `first`: only its first mode, for
+   * experiments that are not about read modes. `attached`: the first mode in which each replica has its own
+   * client, if there is one.
    */
   readonly variants: 'all' | 'first' | 'attached'
   /**
-   * The time limit for the warm-up of a kind of operation that the system has not run yet (see warm-up.ts).
+   * The time limit for warming the system up. A warm-up is needed before a kind of operation that the system
+   * has not run yet (see warm-up.ts).
    */
   readonly warmingMsMax: number
   /** The load runs for this long before the measurement begins, even if the system is already warm. */

@@ -16,8 +16,8 @@ export interface WarmUp {
 }
 
 /**
- * The warm-up runs in time slices, and compares their CPU time per operation. This is the minimum length of a
- * slice. Later slices take a quarter of the time so far, because the system then improves more slowly.
+ * The minimum length of a time slice. The warm-up runs in slices, and compares their CPU time per operation.
+ * Later slices last a quarter of the warm-up so far, because the system then improves more slowly.
  */
 const SLICE_MS = 600
 /**
@@ -27,15 +27,15 @@ const SLICE_MS = 600
 const GAIN = 0.05
 const CALM_SLICES = 2
 /**
- * Minimum time per replica for the first warm-up after a start. The replicas' JIT compilers compete for a few
- * cores, so the CPU time per operation stays high for a while. The warm-up must not mistake that for the
- * final level.
+ * The first warm-up after a system's start lasts at least this long per replica. The replicas' JIT compilers
+ * compete for a few cores, so the CPU time per operation stays high for a while. A shorter warm-up could
+ * mistake that plateau for the final level.
  */
 const REPLICA_MS = 1500
 /**
  * Minimum warm-up before a measurement in which the servers' CPU is limited. A store may postpone work, for
- * example process a batch only after 5 s. That work must finish first, because it would use much of the small
- * CPU quota.
+ * example by processing a batch only after 5 s. The postponed work must finish before the limit applies,
+ * because it would use much of the small CPU quota.
  */
 const BEFORE_QUOTA_MS = 5500
 
@@ -80,8 +80,8 @@ export class WarmKinds {
 
   /**
    * Records the kinds of operations in a load. Each kind needs its own warm-up, because it runs different
-   * code. Reads in each read mode (`way`) are a separate kind. So are operations that are sent one at a time:
-   * they spend their time in code that runs only once per batch under a heavier load.
+   * code. Reads are a separate kind for each read mode (`way`). Operations that are sent one at a time are
+   * also a separate kind. They mostly run the code for each batch, which runs rarely under heavy load.
    *
    * @returns whether any of the kinds is new.
    */

@@ -17,8 +17,8 @@ interface Shape {
 }
 
 /**
- * Reads and overwrites in the given proportion. Its name is the same wherever it is used, so that one
- * measurement serves several experiments.
+ * Returns a workload of reads and overwrites in the given proportion. Equal workloads get equal names, so
+ * that several experiments can share one measurement.
  */
 export function mix(readPercent: number, shape: Shape): WorkloadSpec {
   const read = readPercent / 100

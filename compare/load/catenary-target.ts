@@ -11,7 +11,7 @@ import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import type { Done, Target, TargetSpec } from './target.ts'
 
-/** An operation fails after this time. Applications have the same default. */
+/** An operation fails after this time. It equals the default timeout of the client that applications use. */
 const TIMEOUT_MS = 10_000
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
@@ -52,7 +52,10 @@ export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Pro
   }
 }
 
-/** Returns a callback that calls `done` after it was called `calls` times, and passes on the first error. */
+/**
+ * Returns a callback for several parallel requests. After `calls` calls, it calls `done` with the first
+ * error, if there was one.
+ */
 function onceAll(calls: number, done: Done): Done {
   let left = calls
   let first: string | null = null
@@ -62,15 +65,18 @@ function onceAll(calls: number, done: Done): Done {
   }
 }
 
-/** An overloaded client refuses synchronously, but `done` must not be called from inside `submit`. */
+/**
+ * An overloaded client rejects an operation synchronously, but `done` must not be called from inside
+ * `submit`.
+ */
 const waiterOf = (done: Done): Waiter => ({
   done: () => done(null),
   failed: ({ message }) => queueMicrotask(() => done(message)),
 })
 
 /**
- * Returns a key just below `key`: no key of letters and digits lies between the two. Our scans start after a
- * key, but YCSB's scans start at a key.
+ * Returns a key that sorts just before `key`, with no alphanumeric key between the two. It is needed because
+ * a YCSB scan includes its start key, but a Catenary scan begins after its start key.
  */
 function keyBefore(key: Key): Key {
   const last = key.length - 1

@@ -6,7 +6,7 @@ import type { Target, TargetSpec, WireOperation } from './target.ts'
 import type { WorkloadSpec } from './task.ts'
 
 const OUTSTANDING = 256
-/** Large records are loaded fewer at a time, so that no queue of a store overflows. */
+/** Limits the bytes in flight while a store is filled, so that large records do not overflow its queues. */
 const BYTES_IN_FLIGHT_MAX = 4 * 1024 * 1024
 /** Retries cover temporary errors, such as overload or a redirect just after the start. */
 const TRIES_MAX = 20
@@ -42,7 +42,7 @@ export function insertAll(target: Target, workload: WorkloadSpec, signal?: Abort
   }
   return new Promise((resolve, reject) => {
     const fail = (error: unknown) => {
-      next = workload.recordCount // stops the other inserters
+      next = workload.recordCount // makes the other concurrent insert loops stop
       reject(error)
     }
     signal?.addEventListener('abort', () => fail(signal.reason), { once: true })

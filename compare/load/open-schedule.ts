@@ -19,7 +19,7 @@ export class OpenSchedule {
   readonly #end: number
   /** Number of the operation that begins next. */
   #next = 0
-  /** Operations with a lower number had to wait, because the limit of operations in flight was reached. */
+  /** Operations numbered below this value had to wait, because too many operations were in flight. */
   #heldBelow = 0
   #overrun = 0
   /** The number of measured operations (those after the warm-up) that have been answered or have failed. */
@@ -38,7 +38,7 @@ export class OpenSchedule {
     return Math.round((dueMs - this.#startMs) / this.#periodMs) >= this.#first
   }
 
-  /** True once all operations that were due before the end have begun. */
+  /** True once all operations that were due before the end of the measurement have begun. */
   get isExhausted(): boolean {
     return this.#next >= this.#end
   }

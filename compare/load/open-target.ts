@@ -18,8 +18,8 @@ export function openTarget(spec: TargetSpec, options = { retries: false }): Prom
 
 /**
  * Combines several clients into one target for the load generator. The generator keeps a fixed number of
- * operations in flight, and reuses one `done` callback for each of them. Operations with the same callback
- * always go to the same client, so the clients keep equal shares of the operations in flight.
+ * operations in flight, each with its own `done` callback, which it reuses for the next operation. Each
+ * callback is assigned to one client, so all clients have equally many operations in flight.
  */
 function sideBySide(clients: readonly Target[]): Target {
   const clientOf = new Map<Done, Target | undefined>()

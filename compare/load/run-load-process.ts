@@ -12,7 +12,7 @@ interface LoadProcessOptions {
 
 /**
  * Runs each load in a separate process, so that it has its own event loop. A process is reused for the next
- * task, so its JIT-compiled code stays as warm as the store's.
+ * task, so it keeps its JIT-compiled code, just as the measured store does.
  */
 export class LoadProcesses {
   readonly #idle: ChildProcess[] = []

@@ -92,7 +92,7 @@ export interface LoadResult {
 export interface OpenLoopSummary {
   /** The number of operations that were scheduled to start during the measurement. */
   readonly due: number
-  /** Due operations that began late because `outstandingMax` were in flight already. */
+  /** The number of operations that began late, because `outstandingMax` operations were already in flight. */
   readonly overrun: number
   /**
    * The number of scheduled operations that still had no answer when the load stopped waiting, shortly after

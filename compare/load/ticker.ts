@@ -1,8 +1,8 @@
 import { Worker } from 'node:worker_threads'
 
 /**
- * Source of the timer thread. Event-loop timers have a resolution of 1 ms. A sleeping thread can wake the
- * main thread to within 0.1 ms, and uses no CPU while it sleeps.
+ * The source code of the timer thread. We use a thread because event-loop timers have a resolution of only 1
+ * ms. A sleeping thread can wake the main thread to within 0.1 ms, and uses no CPU while it sleeps.
  */
 const SOURCE = `
 const { workerData, parentPort } = require('node:worker_threads')

@@ -14,8 +14,9 @@ import type { MeasuredNumbers } from './costs.ts'
 const ACK_SHARE = 0.1
 
 /**
- * Computes the CPU time per operation at one server from runs with only reads and with only writes, and the
- * latency of a message from runs with one read at a time. Numbers that `results` does not hold are absent.
+ * Derives the simulator's costs from a comparison's results. The CPU time per operation at one server comes
+ * from read-only and write-only runs. The latency of a message comes from runs with one read at a time. A
+ * cost is omitted if `results` lacks the runs for it.
  *
  * @example
  * const costs = measuredCosts(measuredNumbers(results))

@@ -13,8 +13,8 @@ interface Surroundings extends Pick<PricedServer['world'], 'costs' | 'tickUs'> {
 }
 
 /**
- * A simple chain manager for the simulated figures, whose code calls it directly. It follows the rules of the
- * real one (ARCHITECTURE §4):
+ * A simple chain manager for the simulations of the papers' figures. They call its methods directly. It
+ * follows the rules of the real manager (ARCHITECTURE §4):
  * - It removes a dead server from its chain.
  * - It appends a joining server as the new tail once that server has copied the data.
  * - It marks the new tail as serving after the old tail has handed its role over.
@@ -42,7 +42,7 @@ export class ChainManager {
     )
   }
 
-  /** Removes a server whose session has expired from a chain. */
+  /** Removes a server from a chain, because the server's session has expired. */
   evict(chain: ChainId, server: ServerId): void {
     const config = this.configs.get(chain)
     if (config === undefined) return
@@ -52,7 +52,7 @@ export class ChainManager {
     this.#next(chain)
   }
 
-  /** Adds a running server with no data to a chain. */
+  /** Adds a server to a chain. The server is running, but has no data yet. */
   join(chain: ChainId, server: ServerId): void {
     this.#waiting.set(chain, [...(this.#waiting.get(chain) ?? []), server])
     this.#next(chain)

@@ -144,8 +144,8 @@ interface OpenWrites {
 }
 
 /**
- * Sends writes of one object at this rate from now on, without waiting for answers: at random moments, or
- * evenly.
+ * Starts to write one object at the given rate, without waiting for answers. The intervals between the writes
+ * are either random or equal.
  */
 export function openWrites(world: PaperWorld, meter: Meter, options: OpenWrites): void {
   const { perSecond, bytes, even = false } = options
@@ -173,7 +173,10 @@ export function testAndSets(world: PaperWorld, meter: Meter, bytes: number): voi
   again(putOf(bytes))
 }
 
-/** The requests of Chain Replication's clients: a query reads an object, an update changes one. */
+/**
+ * A store as the clients of the Chain Replication paper see it: a query reads an object, and an update
+ * changes one.
+ */
 export interface Service {
   readonly query: Send
   readonly update: Send

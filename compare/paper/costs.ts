@@ -10,7 +10,7 @@ export interface Costs extends MeasuredCosts {
   readonly described: string
   /** CPU time to receive a message of a kind that has no cost field of its own. */
   readonly messageUs: number
-  /** CPU time for each byte of a value, wherever one is received. */
+  /** CPU time for each byte of a value, charged to every process that receives the value. */
   readonly byteUs: number
   /** The latency varies uniformly by this fraction, up and down. */
   readonly jitter: number
@@ -109,7 +109,9 @@ export const chainReplicationCosts: Costs = {
  */
 export type MeasuredNumbers = Partial<MeasuredCosts>
 
-/** Guesses for a small virtual machine with a modern CPU, where every message is one of a batch. */
+/**
+ * Guessed costs for a small virtual machine with a modern CPU. They assume that messages are sent in batches.
+ */
 const GUESSED: MeasuredCosts = {
   readUs: 8,
   writeUs: 25,

@@ -34,13 +34,18 @@ export function simulated(from: readonly [keyof typeof PAPERS, number], drawn: D
 export const line = (xs: readonly number[], yOf: (x: number, i: number) => number): Points =>
   xs.map((x, i) => [x, yOf(x, i)])
 
-/** All points or, in quick runs, the first, the last and one between them. */
+/**
+ * Chooses the x values to simulate: all of them or, in a quick run, only the first, the middle and the last.
+ */
 export function points(options: FigureOptions, all: readonly number[]): readonly number[] {
   if (!options.quick || all.length <= 3) return all
   return all.filter((_, i) => i === 0 || i === all.length - 1 || i === Math.floor(all.length / 2))
 }
 
-/** Scales the paper's rates up for faster machines, and rounds them to two digits. */
+/**
+ * Scales the paper's request rates up if the simulated machines are faster than the paper's, and rounds the
+ * rates to two digits.
+ */
 export function pacedRates(options: FigureOptions, rates: readonly number[]): readonly number[] {
   const times = pace(options.costs)
   return points(options, rates).map((rate) => (times === 1 ? rate : Number((rate * times).toPrecision(2))))

@@ -59,7 +59,7 @@ export class Meter {
   }
 
   /**
-   * The latency below which this share of the completions lies; 0.5 is the median. Zero where there are none.
+   * Returns a quantile of the latencies: `share` 0.5 gives the median. Returns 0 if no request has completed.
    */
   quantileMs(kind: string, share: number): number {
     return quantile(this.#seen.get(kind) ?? [], share) / 1000

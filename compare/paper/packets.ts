@@ -13,8 +13,9 @@ export interface Packet {
   readonly chain: ChainId
   readonly event: ReplicaEvent
   /**
-   * The factor for this packet's CPU and network costs, usually 1. To imitate the CRAQ paper, which sends one
-   * version query per read, a shared query and its reply are charged once for each read that they serve.
+   * The factor for this packet's CPU and network costs, usually 1. Our protocol lets several reads share one
+   * version query, but the CRAQ paper sends one per read. To imitate the paper, a query and its reply are
+   * charged once for each read that they serve.
    */
   readonly weight: number
 }

@@ -58,7 +58,8 @@ export class PricedServer {
   }
 
   /**
-   * Delivers an event other than a message to a replica. The event waits for earlier work, and costs nothing.
+   * Delivers an event other than a message to a replica. The event is queued behind the server's earlier
+   * work, and takes no simulated CPU time.
    */
   tell(chain: ChainId, event: ReplicaEvent): void {
     this.process.run(() => this.hosted(chain).take({ chain, event, weight: 1 }, this.id))

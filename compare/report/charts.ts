@@ -63,8 +63,8 @@ function seriesOf(
 
 export function ratioChart(results: Results): LineChart {
   const points = pointsOf(results, 'read-ratio')
-  // A load without reads is measured only once per system, because the read mode does not affect it. The
-  // chart has a line for each read mode, so copy that measurement into each of them.
+  // A write-only load is measured only once per system, because the read mode (such as "any replica") does
+  // not affect it. The chart has a line for each read mode, so copy that measurement into each line.
   const shared = points.flatMap((point) => {
     if (readShare(point.workload) > 0) return [point]
     const ways = new Set(points.filter(({ system }) => system === point.system).map(({ variant }) => variant))
@@ -106,7 +106,10 @@ export function sweepChart(results: Results, sweep: Sweep): LineChart {
   }
 }
 
-/** Draws the rates, and the line of perfectly linear scaling from one Catenary replica. */
+/**
+ * Draws read throughput against the number of replicas. A reference line shows how Catenary's throughput
+ * would grow if it scaled linearly.
+ */
 export function scalingChart(results: Results): LineChart {
   const chart = sweepChart(results, { experiment: 'read-scaling', workload: 'reads', name: 'replicas' })
   const ours = chart.series.find(({ isOurs }) => isOurs)?.points
@@ -134,8 +137,8 @@ export function sizeChart(results: Results, workload: 'reads' | 'writes'): LineC
 }
 
 /**
- * Drops the lines that have only one point, because such a point comes from another experiment. If all lines
- * have only one point, they are all kept.
+ * Drops the chart's lines that have only one point, because that point was measured for a different
+ * experiment. If all lines have only one point, they are all kept.
  */
 function withoutStrays(series: Series[]): Series[] {
   const isLine = ({ points }: Series) => points.length > 1

@@ -36,7 +36,7 @@ export interface LineChart {
   readonly x: Axis
   readonly y: Axis
   readonly series: readonly Series[]
-  /** A line to compare with, without marks. */
+  /** A reference line, such as perfect scaling. It is drawn without point markers. */
   readonly ideal?: { readonly name: string; readonly points: readonly ChartPoint[] }
   /** Events to mark with a labelled vertical line. */
   readonly events?: readonly { readonly x: number; readonly text: string }[]

@@ -1,4 +1,7 @@
-/** Maps values to positions: linear, logarithmic, or evenly from one given value to the next. */
+/**
+ * How a chart's axis maps values to positions: linearly, logarithmically, or with equal distances between the
+ * given values (`steps`).
+ */
 
 export type ScaleKind = 'linear' | 'log' | 'steps'
 
@@ -14,7 +17,8 @@ interface ScaleOptions {
   readonly to: number
   readonly ticksMax: number
   /**
-   * For a linear scale. If true, the axis runs from zero to a tick. Otherwise it ends where the values end.
+   * Applies only to a linear scale. If true, the axis starts at zero and ends at a tick mark. Otherwise it
+   * covers exactly the range of the values.
    */
   readonly zero?: boolean
 }

@@ -7,7 +7,9 @@ import { WRITES_MEANWHILE } from '../workloads.ts'
 
 /** A system counts as stalled while its throughput is below this fraction of its usual throughput. */
 const STALL_SHARE = 0.05
-/** Shorter stalls are ignored as noise, because a time bucket is 100 ms long. */
+/**
+ * Stalls shorter than this are ignored as noise, because throughput is counted only in intervals of 100 ms.
+ */
 const STALL_MS_MIN = 250
 
 export const STALL_LEAD =
@@ -23,8 +25,8 @@ export const stallRows = (results: Results): string[][] =>
   ])
 
 /**
- * Returns the measurement of the reads for each killed process. The writes are a separate measurement (see
- * `writesBeside`).
+ * Returns the read measurements of the failure experiment, one for each killed process. The concurrent writes
+ * are a separate measurement (see `writesBeside`).
  */
 export function failurePoints(results: Results): Point[] {
   return pointsOf(results, 'failure').filter(

@@ -175,7 +175,7 @@ async function redisTarget(cluster: LocalCluster): Promise<TargetSpec> {
 
 function running(cluster: LocalCluster, broker: Broker | null): Omit<RunningSystem, 'record' | 'variants'> {
   let quota: CpuQuota | null = null
-  /** Returns the server's role in the first chain. With several chains, a server has several roles. */
+  /** Returns the server's role in the first chain. It may have different roles in other chains. */
   const partOf = async (name: string) => {
     if (!cluster.servers.some((server) => server.name === name)) return 'coordinator'
     const status = await cluster.serverStatus(name)

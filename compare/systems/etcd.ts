@@ -14,7 +14,7 @@ const QUOTA_BYTES = 8 * 1024 ** 3
 
 const version = () => versionOf('etcd', ['--version'])
 
-/** etcd can turn fsync off since version 3.5. It has no periodic mode: it syncs always or never. */
+/** Since version 3.5, etcd can run without fsync. It cannot sync periodically: it syncs always or never. */
 const canSkipFsync = () => outputOf('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
 const clientUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[0]}`

@@ -1,6 +1,6 @@
 /**
- * NATS JetStream: a key-value bucket with a replica on each server, Raft for writes, direct gets from any
- * replica.
+ * NATS JetStream as a system to compare. Its key-value bucket has a replica on each server. Writes use Raft,
+ * and any replica answers reads (direct gets).
  */
 import { writeFile } from 'node:fs/promises'
 import { connect, DiscardPolicy, RetentionPolicy, StorageType } from 'nats'
@@ -67,7 +67,7 @@ export const jetstream = peerSystem({
     return (answer as { status?: unknown } | null)?.status === 'ok'
   },
   prepare: makeBucket,
-  /** A single server is the leader of its stream, but does not report that. */
+  /** If there is only one server, it is the leader, although JetStream does not report it as such. */
   async partOf({ name, ports }) {
     const status = (await askJson(
       `http://127.0.0.1:${ports[2]}/jsz?accounts=true&streams=true`,

@@ -2,7 +2,10 @@
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-/** Only tests run this file as TypeScript. Node cannot start the sources, so tests use the files in dist/. */
+/**
+ * The folder of the compiled program. Tests run this file as TypeScript, but Node cannot start the TypeScript
+ * sources as child processes, so tests use the files in dist/.
+ */
 const BUILT = new URL(import.meta.url.endsWith('.ts') ? '../../dist/' : '../../', import.meta.url)
 
 /** A file of the built program: `builtFile('cli/main.js')`. */

@@ -16,7 +16,7 @@ const settings = ({ durability }: SystemOptions): string[] => [
   // Disable periodic snapshots. They do not make writes durable, and are not part of the comparison.
   '--save ',
   ...DURABILITY[durability].flags,
-  // A new replica gets its initial copy at once, directly over the socket.
+  // Send a new replica its initial copy of the data without delay, directly over the socket.
   '--repl-diskless-sync yes',
   '--repl-diskless-sync-delay 0',
 ]

@@ -10,7 +10,7 @@ export interface Hash64 {
 
 const OFFSET_HIGH = 0xcbf29ce4
 const OFFSET_LOW = 0x84222325
-/** The prime is 2^40 + this. */
+/** The 64-bit FNV prime is 2^40 + `PRIME_REST`. */
 const PRIME_REST = 0x1b3
 const TWO_32 = 0x1_0000_0000
 
@@ -26,7 +26,8 @@ export function fnvHash64(value: number, into: Hash64): void {
     if (i === 4) [rest, above] = [above, 0]
     low = (low ^ (rest & 0xff)) >>> 0
     rest >>>= 8
-    // (high, low) * (2^40 + rest of the prime), modulo 2^64: no product is above 2^53.
+    // Multiply the hash by the FNV prime (2^40 + PRIME_REST), modulo 2^64. No partial product exceeds 2^53,
+    // so all are exact.
     const product = low * PRIME_REST
     high = (high * PRIME_REST + Math.floor(product / TWO_32) + low * 256) % TWO_32
     low = product % TWO_32

@@ -8,11 +8,13 @@ export type DrawKey = (rng: Rng, recordCount: number) => number
 const below = (rng: Rng, count: number) => Math.floor(rng.fraction() * count)
 
 /**
- * Returns the function that draws the records of a workload. Records are numbered from 0 in insertion order.
+ * Returns a function that picks a random record for each operation of a workload. Records are numbered from 0
+ * in insertion order.
  *
  * @param options.recordCount - the initial number of records.
- * @param options.insertsExpected - zipfian draws include these future records, and draw again if a record
- * does not exist yet. So inserts do not change which keys are popular (as in YCSB).
+ * @param options.insertsExpected - the number of records that will be inserted later. A zipfian choice
+ * includes them from the start, and is repeated if its record does not exist yet. So inserts do not change
+ * which keys are popular (as in YCSB).
  */
 export function drawKeys(
   chooser: KeyChooser,
@@ -24,7 +26,7 @@ export function drawKeys(
     case 'uniform':
       return below
     case 'zipfian': {
-      // YCSB's bounds are inclusive, so it draws from one more item than there are records.
+      // Add 1 to match YCSB, whose upper bound is inclusive.
       const draw = scrambledZipfian(recordCount + insertsExpected + 1, chooser.constant)
       return (rng, count) => {
         let key = draw(rng)
@@ -48,8 +50,8 @@ export function drawKeys(
 }
 
 /**
- * YCSB always draws from this many items, and hashes the item to get the record. This scatters the popular
- * records.
+ * YCSB's zipfian generator always picks one of this many numbers, and hashes it to choose a record. The hash
+ * spreads the popular records over all keys.
  */
 export const SCRAMBLED_ITEMS = 10_000_000_000
 /**
@@ -60,8 +62,8 @@ export const SCRAMBLED_ZETA = 26.46902820178302
 
 /** YCSB's scrambled zipfian: popular items are spread over all records by a hash. */
 export function scrambledZipfian(recordCount: number, constant = ZIPFIAN_CONSTANT): (rng: Rng) => number {
-  // YCSB's upper bound is inclusive, so it draws from `SCRAMBLED_ITEMS + 1` items, although its precomputed
-  // sum (zeta) is for one item fewer. We do the same.
+  // YCSB's upper bound is inclusive, so it picks from `SCRAMBLED_ITEMS + 1` items. Yet it normalizes with a
+  // precomputed sum (zeta) for only `SCRAMBLED_ITEMS` items. We copy this mismatch.
   const known = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZETA } : {}
   const zipfian = new Zipfian(SCRAMBLED_ITEMS + 1, { constant, ...known })
   const hash: Hash64 = { high: 0, low: 0 }

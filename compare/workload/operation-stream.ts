@@ -9,7 +9,10 @@ import type { Rng } from './zipfian.ts'
  * values would have an advantage.
  */
 const VALUES = 8
-/** Operations are cached only for this many records. A cache for ten million would take gigabytes. */
+/**
+ * Operation objects are cached for reuse for at most this many records. A cache for ten million records would
+ * take gigabytes.
+ */
 const KEPT_MAX = 1_000_000
 const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const satisfies OperationType[]
 const ROUNDING = 1e-9
@@ -51,8 +54,8 @@ export class OperationStream {
       throw new RangeError(`${workload.name}: the shares add up to ${sum}, not to 1`)
     this.#recordCount = recordCount
     this.#nextInsert = recordCount
-    // Estimate the number of inserts as YCSB does: twice the inserts' share of all operations. Its workload
-    // files have as many operations as records, so `recordCount` stands for the number of operations.
+    // Estimate the number of inserts as YCSB does: twice the insert share, times the number of operations. We
+    // use `recordCount` as the number of operations, because the two are equal in YCSB's workload files.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
     this.#draw = drawKeys(workload.keys, { recordCount, insertsExpected })
     this.#values = Array.from({ length: VALUES }, () => randomValue(workload.valueBytes, rng))

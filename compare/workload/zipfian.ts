@@ -1,7 +1,7 @@
 /**
- * Zipfian numbers (Gray et al., "Quickly Generating Billion-Record Synthetic Databases", SIGMOD 1994): item
- * i, from 0, is drawn with a probability in proportion to 1 / (i + 1)^constant. Two draws are exact, item 0
- * and item 1; the others follow Gray's approximation, as YCSB's do.
+ * Generates random numbers with a zipfian distribution (Gray et al., "Quickly Generating Billion-Record
+ * Synthetic Databases", SIGMOD 1994). The probability of item i, counted from 0, is proportional to 1 / (i +
+ * 1)^constant. It is exact for items 0 and 1. The other items follow Gray's approximation, as in YCSB.
  */
 
 export interface Rng {
@@ -12,12 +12,12 @@ export interface Rng {
 /** YCSB's default, which most benchmarks use. */
 export const ZIPFIAN_CONSTANT = 0.99
 
-/** The sum is made term by term up to this number of items. */
+/** `zeta` adds up this many terms one by one, and approximates the remaining terms. */
 const EXACT_TERMS = 100_000
 
 /**
- * Sum of 1 / i^constant for i from `from` + 1 to `to`. What is beyond the first hundred thousand terms is
- * summed by Euler and Maclaurin's formula, exact to about 1e-12.
+ * Returns the sum of 1 / i^constant for i from `from` + 1 to `to`. Terms after the first hundred thousand are
+ * approximated with the Euler-Maclaurin formula, to within about 1e-12.
  */
 export function zeta(to: number, constant: number, from = 0): number {
   let sum = 0
@@ -35,7 +35,10 @@ export class Zipfian {
   readonly #constant: number
   readonly #alpha: number
   readonly #zetaTwo: number
-  /** The sum of the weights of items 0 and 1. A scaled random number from 1 up to this sum selects item 1. */
+  /**
+   * The sum of the weights of items 0 and 1. `next` scales a random number to the total weight, and returns
+   * item 1 if the result is between 1 and this sum.
+   */
   readonly #second: number
   #count: number
   #zeta: number
@@ -83,7 +86,7 @@ export class Zipfian {
 
   #prepare(): void {
     const shareOfTwo = this.#zetaTwo / this.#zeta
-    // With one or two items, a draw never uses eta.
+    // With one or two items, `next` never needs `#eta`, a parameter of its approximation for later items.
     this.#eta = this.#count <= 2 ? 0 : (1 - (2 / this.#count) ** (1 - this.#constant)) / (1 - shareOfTwo)
   }
 }

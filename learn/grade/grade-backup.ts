@@ -25,9 +25,9 @@ export interface BackupMoment extends Pair {
 }
 
 /**
- * Pairs of logs, each written as the terms of its entries. The first three are the lecture's examples of a
- * Raft leader that searches backwards for the point where the logs agree. In the last pair the logs are
- * already equal.
+ * The test cases: pairs of Raft logs, each written as the terms of its entries. The first three are examples
+ * from a lecture, in which the leader searches backwards for the point where the logs agree. In the last pair
+ * the logs are already equal.
  */
 export const CASES = [
   { leader: [4, 6, 6, 6], follower: [4, 5, 5] },
@@ -175,8 +175,8 @@ const entriesOf = (terms: readonly number[], who: string, leader: readonly numbe
   }))
 
 /**
- * Creates two logs with a common prefix. After the prefix no term occurs in both logs, because a term has one
- * leader, whose entries are consecutive in one log.
+ * Creates a random leader's log and follower's log with a common prefix. Each later term appears in only one
+ * of the two logs. Otherwise the logs would be impossible in Raft, where each term has a single leader.
  */
 function randomPair(rng: Rng, length: number): Pair {
   const shared: number[] = []
@@ -196,7 +196,7 @@ function randomPair(rng: Rng, length: number): Pair {
     const log = rng.below(2) === 0 ? leader : follower
     for (let i = 1 + rng.below(3); i > 0; i--) log.push(term)
   }
-  // The leader was elected after all these terms, and has an entry of its own term.
+  // End the leader's log with an entry of its current term, which is higher than all terms above.
   leader.push(term + 1)
   return pairOf(leader, follower)
 }

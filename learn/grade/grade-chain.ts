@@ -11,8 +11,8 @@ import { World } from './world.ts'
 const OPERATIONS = [1, 2, 3, 4, 6, 8, 12]
 const CLIENTS = 3
 /**
- * A failed run with more steps than this is not shrunk, because the time to shrink a run grows with the
- * square of its length.
+ * The grader shrinks a failed run by removing needless steps, but only if the run has at most this many. The
+ * time to shrink a run grows with the square of its length.
  */
 const SHORTENED_STEPS_MAX = 100
 
@@ -44,8 +44,8 @@ export async function randomRun(
   }
   const next = (): Move | undefined => {
     const { arrivals, changes, config } = world
-    // In lab 3, release the requests gradually: each new epoch allows some more. Otherwise all requests could
-    // be finished before the chain is reconfigured.
+    // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
+    // finish before the chain is reconfigured.
     const allowed = student.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
     const choices = [
       ...arrivals.filter((move) => isOnTime(move, config.epoch)),

@@ -60,8 +60,8 @@ export async function gradeStudent(
   }
   if (lab !== 4 && runs === planned.length)
     for (const [id, violation] of shortest) shortest.set(id, await shorten(student, id, violation))
-  // If fewer than half of the runs were completed, the properties do not count as passed. Otherwise code that
-  // does nothing would earn points, because it violates hardly any property.
+  // If the student's code completed fewer than half of the test runs, no property counts as passed. Otherwise
+  // code that does nothing would earn points, because it violates hardly any property.
   const unproven =
     complete * 2 < planned.length
       ? `only ${complete} of ${planned.length} runs did their work to the end`

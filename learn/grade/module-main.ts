@@ -3,14 +3,15 @@ import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { type Exports, labOf, moduleReplica } from './module-replica.ts'
 
-// Write synchronously. Otherwise Node buffers output when a pipe is full, and the grader would attribute it
-// to a later step.
+// Write synchronously. Otherwise Node buffers output when a pipe is full, and the grader would attribute that
+// output to the wrong step.
 for (const stream of [process.stdout, process.stderr])
   (stream as { _handle?: { setBlocking?(blocks: boolean): void } })._handle?.setBlocking?.(true)
 
 const toGrader = process.stdout.write.bind(process.stdout)
 const write = (line: string) => void toGrader(`${line}\n`)
-// Whatever the student prints goes to standard error, where it cannot be mistaken for an effect.
+// Send the student's console output to standard error. Standard output is reserved for the replica's messages
+// to the grader.
 Object.assign(console, new console.Console({ stdout: process.stderr, colorMode: false }))
 process.stdout.write = process.stderr.write.bind(process.stderr)
 

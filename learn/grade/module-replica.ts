@@ -24,7 +24,10 @@ export function labOf(student: Exports): LabNumber {
   return lab
 }
 
-/** @returns a function that handles one event line and writes one line for each effect. */
+/**
+ * @returns a function that handles one line from the grader, which describes an event. It writes one line for
+ * each action of the replica, such as sending a message.
+ */
 export function moduleReplica(student: Exports, write: (line: string) => void): (line: string) => void {
   const code = student as unknown as StudentBackup & { readonly createReplica: CreateReplica }
   const emit = (effect: Effect) => write(JSON.stringify(effect, onlyJson))

@@ -17,7 +17,9 @@ export class Program {
   #characters = 0
   /** Why the process has ended; null while it runs. */
   #death: string | null = null
-  /** Ends the wait for the current event's effects. Null if no event is being handled. */
+  /**
+   * Wakes the caller that waits for the program's response to an event. Null if no event is being handled.
+   */
   #wake: (() => void) | null = null
 
   constructor([program = '', ...args]: readonly string[]) {
@@ -33,7 +35,7 @@ export class Program {
           : `ended with ${signal ?? `status ${status}`}.`,
       ),
     )
-    this.#child.stdin.on('error', () => {}) // the exit of the process is reported instead
+    this.#child.stdin.on('error', () => {}) // ignored: the exit of the process is reported instead
     this.#child.stdout.setEncoding('utf8').on('data', (text: string) => this.#onOutput(text))
     this.#child.stderr.setEncoding('utf8').on('data', (text: string) => {
       this.#printed += text
@@ -50,8 +52,9 @@ export class Program {
         if (event !== null) this.#child.stdin.write(`${JSON.stringify(event)}\n`)
       })
     clearTimeout(timer)
-    // Text that the program printed before its last effect is already in the stderr pipe. Wait for one full
-    // iteration of the event loop to read it, so that it is attributed to this step and not the next.
+    // The program has finished its response, but text that it printed earlier may still be in the stderr
+    // pipe. Wait for one full iteration of the event loop to read that text, so that it is attributed to this
+    // step and not the next.
     await nextLoop()
     await nextLoop()
     if (this.#death !== null) this.#effects.push({ type: 'error', text: this.#death })
@@ -68,7 +71,7 @@ export class Program {
     try {
       if (this.#child.pid !== undefined) process.kill(-this.#child.pid, 'SIGKILL')
     } catch {
-      this.#child.kill('SIGKILL') // the group has ended already, or this system has no groups
+      this.#child.kill('SIGKILL') // the process group has ended, or the system has no process groups
     }
     this.#wake?.()
   }

@@ -36,7 +36,8 @@ export interface Turn {
   /** The lines that the replica printed to its console. */
   readonly printed: readonly string[]
   /**
-   * True if the replica's process has exited or was killed. The last effect is then an error with the reason.
+   * True if the replica's process has exited or was killed. The last item of `effects` is then an error with
+   * the reason.
    */
   readonly isDead: boolean
 }

@@ -38,13 +38,13 @@ export interface Violation {
 
 export class RunRecord {
   readonly steps: Step[] = []
-  /** The first violation of each property. The run goes on after most of them. */
+  /** The first violation of each graded property. Most violations do not end the run. */
   readonly violations = new Map<PropertyId, Violation>()
   /** True if the student's code completed the run. Only a complete run can show that a property holds. */
   isComplete = false
   /**
-   * True if the code crashed, hung or never stopped sending. Grading then stops, because hundreds of such
-   * runs would take too long.
+   * True if the student's code crashed, hung or never stopped sending. Grading then stops, because hundreds
+   * of runs that fail in this way would take too long.
    */
   endsGrading = false
 

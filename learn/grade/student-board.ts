@@ -1,7 +1,7 @@
 /**
  * The backend of the page of `catenary lab board`. The page keeps the list of events (moves) that the student
  * has chosen, and each request replays them from the start. So the page can step back, and can repeat the
- * same events after the student has edited the file, whatever its language.
+ * same events after the student has edited the code. This works for any programming language.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Request } from './clients.ts'
@@ -78,7 +78,9 @@ export class StudentBoard {
     this.#student = null
   }
 
-  /** Handles requests one at a time, because all of them use the same processes. */
+  /**
+   * Handles the page's requests one at a time, because they share the processes that run the student's code.
+   */
   answer(payload: unknown): Promise<BoardAnswers[keyof BoardAnswers]> {
     const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {

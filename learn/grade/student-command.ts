@@ -63,12 +63,12 @@ function withoutTypes(path: string, directory: string): string {
     })
   const emitted = () => readdirSync(directory).find((name) => /\.[mc]?js$/.test(name))
   let { stdout } = run(['--noCheck', '--ignoreConfig'])
-  // If nothing was emitted, try again without the extra options. TypeScript before version 6 does not know
-  // `--ignoreConfig`, and does not need it.
+  // If the compiler produced no output file, try again without the extra options. TypeScript before version 6
+  // does not know `--ignoreConfig`, and does not need it.
   if (emitted() === undefined) stdout = run([]).stdout
   const made = emitted()
-  // The compiler emits a script even for a file with syntax errors, so look for their codes: 1000 to 1999.
-  // Type errors do not matter here.
+  // The compiler emits a script even if the file has syntax errors. So search its messages for the codes of
+  // syntax errors, TS1000 to TS1999. Type errors do not matter here.
   const isBroken = /error TS1\d{3}:/.test(stdout)
   if (made === undefined || isBroken) throw new NotGradable(`TypeScript cannot read it:\n${stdout.trim()}`)
   writeFileSync(script, readFileSync(join(directory, made), 'utf8'))

@@ -96,7 +96,10 @@ export class World {
     return move !== undefined
   }
 
-  /** Whether a request goes to a replica that has the role to answer it. */
+  /**
+   * True if the request's target has the right role to answer it: the head for a put, and the tail for a get.
+   * In lab 2, every replica must answer a get.
+   */
   mustServe({ type, at }: Move): boolean {
     const { members } = this.config
     return type === 'put' ? at === members[0] : this.#student.lab === 2 || at === members.at(-1)

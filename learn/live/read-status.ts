@@ -30,8 +30,8 @@ export interface CoordinatorAnswer {
 const statusSchema = v.union([dataServerStatusSchema, coordinatorStatusSchema])
 
 /**
- * @returns null if the JSON is not the status of a data server or a coordinator. Another program may be using
- * the port.
+ * @returns null if the JSON is not the status of a data server or a coordinator. That happens if an unrelated
+ * program uses the port.
  */
 export function readStatus(json: string, address: string): ServerAnswer | CoordinatorAnswer | null {
   const status = parseJson(statusSchema, json)

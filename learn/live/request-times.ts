@@ -1,6 +1,6 @@
 /**
- * Computes request rates and latencies from a server's latency histograms. These count all requests since the
- * server's start, so two readings are subtracted.
+ * Computes request rates and latencies from a server's latency histograms. A histogram counts all requests
+ * since the server's start, so we use the difference between two polls.
  */
 import { type DataServerStatus, LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
 import type { LiveRates } from './snapshot.ts'
@@ -20,7 +20,11 @@ export function requestTimesOf({ requests }: Pick<DataServerStatus, 'requests'>)
   return { reads: sumOf(requests.filter(({ operation }) => READS.has(operation))), writes: sumOf(writes) }
 }
 
-/** The requests between two readings. @returns null if the process has restarted in between. */
+/**
+ * Subtracts two readings of a server's histograms, to get the requests that it handled in between.
+ *
+ * @returns null if the server has restarted in between.
+ */
 export function timesBetween(before: RequestTimes, after: RequestTimes): RequestTimes | null {
   const reads = difference(before.reads, after.reads)
   const writes = difference(before.writes, after.writes)

@@ -12,7 +12,7 @@ interface LiveMember {
   readonly leaving: boolean
 }
 
-/** A chain as the server with the newest epoch describes it. */
+/** A chain's configuration, taken from the server that reports the newest epoch. */
 export interface LiveChain {
   readonly chain: string
   readonly epoch: number

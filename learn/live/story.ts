@@ -98,9 +98,9 @@ function chainChanges(old: LiveChain | undefined, now: LiveChain, servers: reado
     ({ server, serving }) =>
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
-  // Find out whether a removed member left on purpose or lost its session. Its `leaving` flag is not enough,
-  // because it can start and finish leaving between two polls. But if it still has a lease, its session
-  // cannot have expired.
+  // Find out whether a removed member left the chain on purpose or because its session expired. We cannot
+  // rely on its `leaving` flag, because the flag can be set and cleared between two polls. But if the member
+  // still has a lease, its session cannot have expired.
   const hasLease = (server: string) =>
     servers.some(({ name, leaseMs, isLate }) => name === server && leaseMs > 0 && !isLate)
   const causes = [

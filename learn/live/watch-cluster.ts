@@ -1,6 +1,7 @@
 /**
  * Polls the processes of a cluster. Each process is asked separately with a short timeout, so that a dead
- * process does not delay the others. Its last known state is kept, and it is displayed as silent.
+ * process does not delay the others. A process that does not answer is displayed as silent, with its last
+ * known state.
  */
 import { type Client, type ConnectOptions, connect, StoreError } from '../../client/index.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
@@ -99,8 +100,8 @@ export class ClusterWatch {
 
   /**
    * Finds out which of the given addresses are http listeners and which are client ports. An address that
-   * does not answer over http is tried as a client port. If none of those answers either, all addresses are
-   * assumed to be http listeners, possibly of processes that are down.
+   * does not answer over http is tried as a client port. If no client port answers, all addresses are assumed
+   * to be http listeners, possibly of processes that are down.
    */
   async attach(): Promise<void> {
     const { addresses } = this.#options

@@ -1,6 +1,7 @@
 /**
- * A queue of bytes for a socket's input or output. Bytes that were taken are never overwritten, because the
- * socket may still hold them. So the queue fills a slab, and leaves a full slab to the garbage collector.
+ * A queue of bytes for a socket's input or output. Bytes that were taken from the queue are never
+ * overwritten, because the socket may still use them. So the queue fills one large buffer (a slab), and then
+ * allocates a new one. The garbage collector frees the old slab.
  */
 
 const SLAB_BYTES = 256 * 1024

@@ -12,8 +12,8 @@ import { ByteQueue } from './byte-queue.ts'
 const RECONNECT_MS = 100
 const TICK_MS = 1000
 /**
- * Timeout in seconds for an operation or a handshake. It is long if an error ends the measurement, and short
- * in experiments that measure failures.
+ * Timeouts in seconds for an operation or a handshake. `patient` applies if any error would abort the
+ * measurement. `impatient` applies in experiments that measure failures.
  */
 const PATIENCE = { patient: 15, impatient: 2 } as const
 
@@ -31,8 +31,9 @@ export interface Driver {
    */
   take(bytes: Buffer, at: number): number
   /**
-   * Cancels one request that has timed out. Absent if replies come in request order: all other requests wait
-   * behind that one, so the connection is closed instead.
+   * Cancels one request that has timed out. A driver omits this method if its protocol answers in request
+   * order. Later requests would then be stuck behind the timed-out request, so the connection is closed
+   * instead.
    */
   cancel?(call: number): void
   /** Called once a second, to keep the connection alive. */
@@ -142,7 +143,7 @@ export class Connection implements Wire {
 
   /**
    * Schedules one socket write for the end of this event-loop iteration. By then the replies on all sockets
-   * have been handled, so all requests that they have triggered share that write.
+   * have been handled, so the new requests that follow those replies are sent in a single write.
    */
   flushSoon(): void {
     if (this.#flushIsDue) return
@@ -163,7 +164,7 @@ export class Connection implements Wire {
     this.#driver = driver
     this.#rest.drop()
     this.#connectedTick = this.#tick
-    driver.begin() // the socket buffers this until it is connected
+    driver.begin() // the socket buffers the handshake until it is connected
     this.flushSoon()
     socket.on('data', (chunk: Buffer) => this.#onData(socket, driver, chunk))
     socket.on('error', (error) => this.#lose(socket, error.message))

@@ -88,7 +88,9 @@ export class EtcdDriver implements Driver {
     return end
   }
 
-  /** Encodes a request, after the gRPC prefix that holds the compression flag (off) and the length. */
+  /**
+   * Encodes a request. It starts with the gRPC prefix, which holds the compression flag (off) and the length.
+   */
   #encode(operation: WireOperation): Uint8Array {
     const out = this.#message
     out.byte(0)

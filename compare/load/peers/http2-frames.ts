@@ -18,15 +18,15 @@ export const FLAG = { endStream: 1, ack: 1, endHeaders: 4 } as const
 export const SETTING = { enablePush: 2, initialWindow: 4, maxFrame: 5 } as const
 
 export const FRAME_HEADER_BYTES = 9
-/** The sizes that apply until both sides have agreed on others. */
+/** HTTP/2's default sizes, which apply until the two sides have agreed on other values. */
 export const FRAME_BYTES_DEFAULT = 16_384
 export const WINDOW_DEFAULT = 65_535
 /** The largest flow-control window that HTTP/2 allows. */
 const WINDOW_MAX = 0x7fff_ffff
 
 /**
- * Writes the preface, SETTINGS and the connection's window. Replies are small, so windows that are opened
- * wide once never slow them down.
+ * Writes the opening of an HTTP/2 connection: the preface, SETTINGS and a window update. It makes the
+ * flow-control windows very large, so that they never delay the small replies.
  */
 export function putGreeting(out: ByteQueue): void {
   out.text('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
@@ -59,8 +59,8 @@ export const u32 = (value: number): Uint8Array =>
   Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value)
 
 /**
- * Encodes the headers of one gRPC method. They are literals without indexing, so the dynamic table never
- * changes and every request can reuse the same bytes (RFC 7541 §6.2.2).
+ * Encodes the HTTP/2 headers of one gRPC method. They are encoded as "literals without indexing" (RFC 7541
+ * §6.2.2), which leave the header compression table unchanged. So every request can reuse the same bytes.
  */
 export function headerBlock(path: string, authority: string): Uint8Array {
   const POST = 0x83

@@ -13,8 +13,8 @@ const SPACE = 32
  */
 const HEADER_VERSION = 'NATS/1.0'
 /**
- * While a bucket has no leader, its servers refuse requests at once. The official clients wait this long
- * before they retry. Without the pause, the load would only count refusals.
+ * While a key-value bucket has no leader, its servers refuse requests immediately. The official clients wait
+ * this long before they retry. Without this pause, the load generator would only count refusals.
  */
 const NO_RESPONDERS_PAUSE_MS = 250
 const PUB_ACK = '{"stream"'

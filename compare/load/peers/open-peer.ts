@@ -9,8 +9,8 @@ import { RedisDriver } from './redis-driver.ts'
 import { ZooKeeperDriver } from './zookeeper-driver.ts'
 
 /**
- * While no server of the store is up, operations fail after this delay and not at once. Otherwise the load
- * generator, which sends a new operation whenever one ends, would run in a busy loop.
+ * While no server of the store is up, each operation fails after this delay. If it failed immediately, the
+ * load generator would run in a busy loop, because it sends a new operation whenever one ends.
  */
 const REFUSAL_MS = 10
 const POLL_MS = 5
@@ -81,8 +81,8 @@ function connectionsTo(
       })
       return { all, reader: roundRobin(all), writer: roundRobin(all) }
     }
-    // ZooKeeper answers the requests of a session in order, so reads pipelined behind writes would wait for
-    // those commits. Real applications have many sessions, so reads get their own sessions here.
+    // ZooKeeper answers the requests of a session in order, so a read would wait for the commit of earlier
+    // writes in its session. Real applications have many sessions, so reads get their own sessions here.
     case 'zookeeper': {
       const driverOf = (wire: Wire) => new ZooKeeperDriver(wire, spec.reads === 'sync')
       const [readers, writers] = [1, 2].map(() => spec.endpoints.map((one) => dial(one, driverOf)))

@@ -53,7 +53,8 @@ export class RedisDriver implements Driver {
         this.#onSimple()
         return next
       case '-':
-        // After this error the replies to SET and WAIT cannot be matched to their commands, so reconnect.
+        // Reconnect if the greeting failed, or if this connection sends WAIT after each SET. In that case,
+        // later replies could no longer be matched to their commands.
         if (!this.#isGreeted || this.#replicas > 0) throw new ProtocolError(line)
         this.#wire.answerOldest(line)
         return next

@@ -8,7 +8,10 @@ import { type Driver, ProtocolError, type Wire } from './connection.ts'
 
 /** The znode below which the keys are stored. */
 const PARENT = '/bench'
-/** The xid of requests whose reply completes no operation: the creation of the parent, and each `sync`. */
+/**
+ * The request id (xid) for helper requests, whose replies do not complete a measured operation: the creation
+ * of the parent znode, and each `sync`.
+ */
 const XID_ASIDE = 0
 const ERR = { noNode: -101, nodeExists: -110 } as const
 
@@ -78,7 +81,7 @@ export class ZooKeeperDriver implements Driver {
       return this.#wire.answer(call, null)
     if (err !== ERR.nodeExists || operation.type !== 'insert')
       return this.#wire.answer(call, `${operation.type} ${pathOf(operation.key)}: error ${err}`)
-    // A repeated load inserts keys that already exist. Overwrite them, as the other stores do.
+    // The key exists already, because the store is being filled again. Overwrite it, as the other stores do.
     this.request(call, { ...operation, type: 'update' })
     this.#wire.flushSoon()
   }

@@ -27,7 +27,10 @@ interface PlacementOptions {
   readonly lossesMax: number
 }
 
-/** Mean hours between moments at which a volume loses its last replica; null where too few were seen. */
+/**
+ * Returns the mean number of hours between two losses of data. Data is lost when a volume (a group of
+ * objects) has no replica left. Returns null if the simulation saw too few losses.
+ */
 export function hoursToUnavailable(options: PlacementOptions): number | null {
   const rng = new Rng(options.seed)
   const { servers, replicas } = options
@@ -55,7 +58,7 @@ export function hoursToUnavailable(options: PlacementOptions): number | null {
       times[slot] = hours + delays(i)
       if (times.every((at) => at > hours)) {
         lostVolume = true
-        times.fill(0) // the volume is restored from elsewhere, and counted once
+        times.fill(0) // assume a restore from elsewhere, so that this loss counts only once
       }
     })
     if (lostVolume) losses++

@@ -10,10 +10,10 @@ const RESULT: ReadResult = { type: 'values', values: [], committed: true, at: as
 const ANSWER = { result: RESULT, asked: false }
 
 /**
- * Primary/backup, as the Chain Replication paper compares it: the primary orders updates, sends each to all
- * backups at once, and answers when all have acknowledged it. A query waits at the primary until earlier
- * updates are acknowledged, because a failure could undo them. This is a model without data: only the order
- * of events and their prices count.
+ * The primary/backup protocol, with which the Chain Replication paper compares chains. The primary orders
+ * updates, sends each to all backups in parallel, and answers when all have acknowledged it. A query waits at
+ * the primary until earlier updates are acknowledged, because a failure could undo them. This model stores no
+ * data: it simulates only the order of events and the time that they take.
  */
 export class PrimaryBackup extends World implements Service {
   readonly #costs: Costs

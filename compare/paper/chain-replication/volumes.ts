@@ -79,7 +79,7 @@ const FAILS_S = 30
 const DETECTED_S = 40
 const END_S = 152
 const SERVERS = 24
-/** Repair starts late, so that the figure shows the period in which the chains are short. */
+/** The repair of the chains starts late, so that the figure shows a period in which they lack a replica. */
 const REPAIR_S = 80
 /** Time to copy one volume to another server. Each server receives one at a time. */
 const COPY_S = 1
@@ -87,8 +87,8 @@ const COPY_S = 1
 const volumeCount = (options: FigureOptions) => (options.quick ? 480 : 4800)
 
 /**
- * The manager drops the dead server from all its chains. Each chain is given another server, which copies the
- * volume first.
+ * Fails a server. The manager removes it from all its chains. Each of these chains gets a replacement server,
+ * which first copies the chain's data (its volume).
  */
 function failServer({ world, chains }: Volumes, victim: ServerId, zeroUs: number): void {
   const { scheduler, manager } = world

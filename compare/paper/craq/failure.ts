@@ -16,7 +16,7 @@ const KILLED_S = 15
  * The session of a dead server expires after this time, the default of `catenary server --session-timeout`.
  */
 const SESSION_S = 2
-/** The killed server starts again after this time, with an empty disk, and asks to join. */
+/** The number of seconds from the kill until the server restarts with an empty disk and asks to join. */
 const RESTARTED_S = 5
 const END_S = 30
 
@@ -81,7 +81,8 @@ function readsOverTime(options: FigureOptions, length: number): Points {
 const CLIENT_TIMEOUT_MS = 500
 
 /**
- * Latency in each half second. The middle of a chain of three dies silently, like a machine without power.
+ * Measures the latency in each half second, while the middle server of a chain of three fails. It fails
+ * silently, like a machine that loses power.
  */
 function latencyOverTime({ costs, quick }: FigureOptions, kind: 'read' | 'write', readers: number) {
   const clientTimeoutUs = CLIENT_TIMEOUT_MS * 1000

@@ -16,8 +16,8 @@ interface Case {
 }
 
 /**
- * The cases, each with the paper's numbers. There are few writes: enough to measure them, or to make reads
- * dirty, but not enough to be a load.
+ * The simulated cases, each with the CRAQ paper's numbers. The write rate is low: it suffices to measure
+ * write latency or to make reads dirty, but does not load the chain.
  */
 const CASES: readonly (readonly [Case, paper: readonly number[]])[] = [
   [{ kind: 'clean', length: 3, isBusy: false, writesPerSecond: 0 }, [0.49, 0.74, 0.74]],

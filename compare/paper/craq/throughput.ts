@@ -93,7 +93,7 @@ export function craq5(options: FigureOptions): Figure {
   })
 }
 
-/** Formats by how much the last point of a line is lower than the first, as a share of the first. */
+/** Formats the drop from the first point of a chart's line to its last point, relative to the first. */
 const lost = (line: Points): string =>
   `${rounded(100 - (100 * (line.at(-1)?.[1] ?? 0)) / (line[0]?.[1] ?? 1), 1)}%`
 
@@ -175,8 +175,8 @@ export const craq7 = (options: FigureOptions): Figure =>
   })
 
 /**
- * The x position, in writes per second, at which our figure 8 draws the CRAQ paper's values for clean and
- * dirty reads.
+ * The CRAQ paper reports clean and dirty reads for a chain that is saturated with writes. Our figure 8 plots
+ * those values at this write rate, in writes per second.
  */
 const PAPER_SATURATED = 250
 

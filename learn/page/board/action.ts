@@ -112,8 +112,8 @@ export interface TimedAction {
   /** Virtual ms since the run began. */
   readonly atMs: number
   /**
-   * The number of simulator events that run before the action. Handwritten actions omit it, and run after all
-   * events up to `atMs`.
+   * The number of simulator events that run before the action. If it is omitted, as in handwritten scenarios,
+   * the action runs after all events up to `atMs`.
    */
   readonly after?: number
   readonly action: Action

@@ -3,7 +3,7 @@ import type { MessageWords } from './message-words.ts'
 import type { ArrowView } from './view.ts'
 
 const ARROWS_MAX = 40_000
-/** The longest time that a message is in flight, unless the visitor holds it. */
+/** The longest time that a message is in flight, unless the page's visitor holds it back. */
 const LONGEST_MS = 30_000
 
 /**

@@ -32,14 +32,14 @@ export class Board {
   #looker: Looker
   #frames = new Frames()
   #actions: TimedAction[] = []
-  /** The recorded past moment that `seek` selected for display, or null if the present is displayed. */
+  /** The past moment that is displayed after a call of `seek`, or null if the present is displayed. */
   #shown: Frame | null = null
   /** Serializes calls: a second call waits until the first has finished. */
   #busy: Promise<unknown> = Promise.resolve()
   readonly #breathe: Breathe | null
   /**
-   * True if an action has happened since the view was last recorded for the time slider. The recording waits
-   * until time advances, because several actions may happen at the same moment.
+   * True if the time slider still needs a snapshot of the view after the visitor's last action. The snapshot
+   * is taken only when time advances, because several actions may happen at the same moment.
    */
   #recordDue = false
   #told = false
@@ -52,13 +52,13 @@ export class Board {
   }
 
   /**
-   * Boots a cluster and runs it until every chain is formed. That takes some virtual seconds, and ends at
-   * time 0 of the page. Then replays the actions up to `untilMs`, or all of them.
+   * Boots a cluster and runs it until every chain is formed, which takes some virtual seconds. The page
+   * displays that moment as time 0. Then replays the actions up to `untilMs`, or all of them.
    *
    * @param breathe - called regularly during long runs, so that the page can draw. It may return a promise of
    * the next animation frame.
-   * @param told - true for a guided run: it starts with `quiet` set, and each recorded moment keeps its own
-   * verdict.
+   * @param told - true for a scenario of the tutorial. The run then starts with `quiet` set, and the
+   * linearizability result is stored for each recorded moment.
    * @throws {RangeError} the options or actions are invalid. `checkOptions` and `fromLink` report this
    * without throwing.
    */
@@ -101,8 +101,8 @@ export class Board {
   }
 
   /**
-   * False between a `seek` to the past and `resume`. During that time the run cannot advance or accept
-   * actions.
+   * True if the present is displayed. After a `seek` to the past, it is false until `resume` is called.
+   * Meanwhile the run cannot advance or accept actions.
    */
   get isLive(): boolean {
     return this.#shown === null
@@ -132,7 +132,10 @@ export class Board {
 
   // Advancing time.
 
-  /** If true, steps and captions skip the events of the coordinators. The run itself does not change. */
+  /**
+   * If true, stepping does not stop at events of the coordinators, and no caption describes them. The run
+   * itself does not change.
+   */
   set quiet(quiet: boolean) {
     this.#run.quiet = quiet
   }
@@ -148,7 +151,8 @@ export class Board {
     const dueUs = () => Math.round(1000 * ((script[0]?.atMs ?? Infinity) - run.atMs))
     let happened = await run.step(false, Math.min(1000 * atMostMs, dueUs()))
     for (;;) {
-      // `seek` cannot distinguish events of the same microsecond, so run all of them before recording.
+      // Run all remaining events of this microsecond before recording the view. `seek` selects views by time,
+      // so it could not tell two views of the same microsecond apart.
       await run.advance(run.cluster.scheduler.nowUs)
       const due = dueUs() <= 0 ? script.shift() : undefined
       if (due === undefined) break
@@ -240,7 +244,8 @@ export class Board {
         const { atMs, events } = shown.view
         const actions = this.#actions.slice(0, shown.actions)
         const frames = this.#frames
-        // Do not record views for the time slider during the replay. Those of the original run are kept.
+        // Do not record views for the time slider during the replay, because the original run has recorded
+        // them.
         this.#frames = new Frames({ records: false })
         this.#run = new Run(this.options, this.#breathe)
         this.quiet = this.#told

@@ -14,8 +14,8 @@ const CONFIGURATIONS_MAX = 100_000
 export class Checker {
   readonly #events: readonly HistoryEvent[]
   /**
-   * The cached linearizability result of each key. `mark` holds how many operations the key had at that
-   * check, and how many of them had finished. It shows whether the result is still current.
+   * The cached linearizability result of each key. `mark` holds the key's numbers of started and finished
+   * operations at the time of the check. If they are unchanged, the cached result is still valid.
    */
   readonly #parts = new Map<string, { readonly mark: string; readonly part: PartVerdict }>()
   #checked = -1

@@ -51,7 +51,8 @@ function slotsOf({ log, commit }: Raft): RaftSlotView[] {
 }
 
 /**
- * Caches the text of each command. Without the cache, decoding would be the most expensive part of a view.
+ * Caches the display text of each command in the Raft log. Otherwise decoding the commands would be the
+ * slowest part of building a view.
  */
 const texts = new WeakMap<Uint8Array, string>()
 

@@ -46,7 +46,7 @@ export function serverView(
   }
 }
 
-/** Converts the end of a lease from the server's own clock to the time of the page. */
+/** Converts the expiry time of a lease from the server's own clock to the time that the page displays. */
 function leaseView(
   process: SimProcess,
   replicas: readonly Replica[],

@@ -5,7 +5,7 @@ import type { MarkKind } from './view.ts'
 export type Tell = (kind: MarkKind, text: string) => void
 
 /**
- * The process whose state has changed. `by` is `disk` if its disk caused the change, and not a timer or a
+ * The process whose state has changed. `by` is `disk` if the cause was its disk, rather than a timer or a
  * message.
  */
 export interface Changed {

@@ -23,8 +23,8 @@ export interface MessageWords {
 const NAMES_MAX = 3
 
 /**
- * Describes messages as they are sent. It remembers the last message of each link. A message that repeats it
- * is classified as routine, like a heartbeat, and the page hides it by default.
+ * Describes messages as they are sent. A message that repeats the previous one on its link is classified as
+ * routine, like a heartbeat. The page hides routine messages by default.
  */
 export class MessageTeller {
   readonly #said = new Map<string, string>()

@@ -1,7 +1,7 @@
 import { BROKEN_RULES, type RuleName } from '../../../sim/broken/rules.ts'
 
 interface Demonstration {
-  /** What the code does without the rule. */
+  /** Describes what the code does when this protocol rule is switched off. */
   readonly bug: string
   /** Advice to the visitor on how to see what goes wrong without the rule. */
   readonly tryThis: string

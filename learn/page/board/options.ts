@@ -27,8 +27,8 @@ export const OPTIONS = {
   /** If true, clients generate requests automatically. */
   workload: flag,
   /**
-   * If true, writes carry an identity, so that a retried write is applied only once. Each client's first
-   * write then adds an extra log entry that opens its session.
+   * If true, each write carries a unique id, so that a retried write is applied only once. Each client's
+   * first write then adds an extra log entry that opens the client's session.
    */
   exactlyOnce: flag,
   /** A coordinator takes a snapshot after this many entries. */

@@ -135,7 +135,7 @@ function changeIncarnation(reach: Reach, found: SimProcess | null, change: Incar
     (one) => one.name === name,
   )?.disk
   // If only the process crashes, the operating system still writes its cache to the disk, so unsynced writes
-  // survive. Otherwise they are lost.
+  // survive. If the whole machine fails, they are lost.
   if (disk !== undefined) disk.keeps = change === 'crash' ? 'all' : 'none'
   found.crash(change)
   return null
@@ -174,7 +174,7 @@ function isolate(cluster: SimCluster, node: string, away: boolean): null {
 function changeMessage(cluster: SimCluster, action: Extract<Action, { type: 'message' }>): string | null {
   const fault: ParcelFault =
     action.do === 'delay' ? { type: 'delay', byUs: (action.byMs ?? DELAY_MS) * 1000 } : { type: action.do }
-  // A stream cannot lose bytes in the middle and continue, so dropping a message breaks the connection.
+  // A byte stream such as TCP cannot skip a message, so dropping one breaks the connection.
   if (fault.type === 'drop' && isOfStream(cluster, action.id))
     return cluster.network.byHand(action.id, { type: 'break' })
   return cluster.network.byHand(action.id, fault)

@@ -29,7 +29,8 @@ import { VisitorSession } from './visitor-session.ts'
 import { makeWorld } from './world.ts'
 
 /**
- * Called between events of a long run, so that the page can draw. It must not settle any promise of the run.
+ * A pause between the events of a long run, in which the page can draw. The function must not resolve or
+ * reject any promise of the simulated cluster.
  */
 export type Breathe = () => Promise<void>
 
@@ -292,8 +293,8 @@ export class Run {
   }
 
   /**
-   * Called when a client's operation ends. `told` is true if the client knows the outcome. Only then is the
-   * history checked, because an unknown outcome cannot make it non-linearizable.
+   * Called when a client's operation ends. `told` is true if the client knows the outcome. The history is
+   * checked only in that case, because an operation with an unknown outcome cannot violate linearizability.
    */
   #onAnswer(told: boolean): void {
     this.answers++

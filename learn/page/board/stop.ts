@@ -12,16 +12,16 @@ export interface Stop {
   /** The sentence for the reader, in plain words. */
   readonly say: string
   /**
-   * What to highlight: processes (`n1`), the messages in one direction (`n2>n1`), or `coordinators`. Messages
-   * of coordinators are normally hidden. They are drawn only while the run approaches a pause (a stop) that
-   * highlights them.
+   * What to highlight at this pause of the scenario: processes (`n1`), the messages in one direction
+   * (`n2>n1`), or `coordinators`. The coordinators' messages are drawn only if the upcoming pause highlights
+   * them.
    */
   readonly look: readonly string[]
   /** The run pauses at the first moment after the previous stop at which this predicate is true. */
   readonly when: Fact
   /**
-   * The other facts that the sentence `say` asserts. test/page-chapters/stops.test.ts checks them at this
-   * stop.
+   * Further conditions that must hold for the sentence `say` to be true. test/page-chapters/stops.test.ts
+   * checks them when the scenario pauses here.
    */
   readonly claims: readonly Fact[]
 }

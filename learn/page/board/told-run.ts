@@ -38,7 +38,7 @@ export interface ToldRun {
  * without an event, for example when a lease expires.
  */
 const LOOK_EVERY_MS = 100
-/** The maximum real time that playback spends between two events, and between two stops. */
+/** The maximum real time that playback spends between two events, and between two pauses (stops). */
 const EVENT_MS_MAX = 900
 const STOP_MS_MAX = 6000
 

@@ -91,8 +91,8 @@ export interface ReplicaView {
   /** Keys in byte order: at most `KEYS_SHOWN_MAX`. */
   readonly keys: readonly KeyView[]
   /**
-   * Number of reads that wait at this replica until it learns what is committed, from the reply to a version
-   * query or to a barrier request.
+   * The number of reads that wait at this replica to learn which writes are committed. They wait for the
+   * reply to a version query or to a barrier request.
    */
   readonly waitingReads: number
   readonly query: 'version' | 'barrier' | null
@@ -129,7 +129,7 @@ export type RaftRole = 'leader' | 'follower' | 'candidate' | 'pre-candidate'
 export interface CoordinatorView extends ProcessView {
   /** Null while the coordinator is down. */
   readonly raft: RaftView | null
-  /** True if this coordinator has won the manager election, and therefore writes the configurations. */
+  /** True if this coordinator was elected as the chain manager, which writes the chains' configurations. */
   readonly manages: boolean
 }
 
@@ -197,8 +197,8 @@ export interface MessageView {
   /** The protocol: between replicas, between client and server, between coordinators, or ZooKeeper's. */
   readonly plane: Plane
   /**
-   * A name such as `append 7..9`, `ack 7`, `version-query` or `vote-request term 3`. A batch has one for each
-   * kind, joined by commas.
+   * A name such as `append 7..9`, `ack 7`, `version-query` or `vote-request term 3`. For a batch, the names
+   * of its kinds of messages are joined by commas.
    */
   readonly label: string
   /** Kind of the first message in the payload. It decides colour and caption. */

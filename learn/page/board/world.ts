@@ -15,7 +15,8 @@ import type { SimulationFailure } from '../../../sim/result.ts'
 import type { BoardOptions } from './options.ts'
 
 /**
- * Heartbeat and election timeouts are tuned for this link latency in ms. They are longer for slower links.
+ * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
+ * timeouts are made longer.
  */
 const USUAL_LATENCY_MS = 20
 const PACE = 2

@@ -55,14 +55,15 @@ const dies = (
   })
 
 /**
- * Only n1 has the write when it crashes. A message can still arrive after its sender has crashed, so the link
- * to n2 is slowed down until the epoch has changed.
+ * The head n1 crashes while it is the only replica with the write. Its message to n2 could still arrive after
+ * the crash, so that link is slow enough for the epoch to change first.
  */
 const HEAD = [slowLink(900, 'n1', 'n2', 500), crash(1150, 'n1')]
 /** n1 and n2 have the write when n2 crashes. */
 const MIDDLE = [slowLink(900, 'n2', 'n3', 500), crash(1150, 'n2')]
 /**
- * n3 has committed the write and returned it to a reader. Its slow acknowledgement is lost when it crashes.
+ * The tail n3 commits the write, returns it to a reader, and crashes. Its ack to n2 is on a slow link, and is
+ * lost in the crash.
  */
 const TAIL = [slowLink(900, 'n3', 'n2', 300), get(1100, 'client-2', 'x', 'n3'), crash(1250, 'n3')]
 

@@ -16,8 +16,8 @@ import {
 import { board } from './scene.ts'
 
 /**
- * n1 loses its session and is removed from the chain. Both client-2 and n1 still believe that n1 is the head,
- * because the replies from n2 to n1 are slow.
+ * n1 is cut off from the coordinators, loses its session, and is removed from the chain. n1 and client-2
+ * still believe that n1 is the head. The replies from n2, which would tell n1 otherwise, are slow.
  */
 const oldHead = [
   put(0, 'client-2', 'x', '1'),

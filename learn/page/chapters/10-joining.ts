@@ -4,8 +4,8 @@ import { breaks, chainIs, contradict, has, is, isDown, isLinearizable, op, retur
 import { board } from './scene.ts'
 
 /**
- * n3 rejoins the chain. n3 receives the new configuration at once, but n1 and n2 receive it a second later.
- * The links between n2 and n3 are slow too.
+ * n3 rejoins the chain. n3 receives the new configuration immediately, but n1 and n2 receive it a second
+ * later. The links between n2 and n3 are slow too.
  */
 const story = [
   put(0, 'client-1', 'x', '1'),

@@ -21,9 +21,9 @@ import { board } from './scene.ts'
 const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
 
 /**
- * The hash slot that contains x moves to the other chain while a client writes x=2. The old chain gives the
- * slot up with a log entry. The link from n4 to n3 is slow, so that entry is still dirty at n3 when the write
- * arrives.
+ * The hash slot (group of keys) that contains x moves to another chain while a client writes x=2. The old
+ * chain writes a log entry that gives up the slot. The link from n4 to n3 is slow, so that entry is still
+ * uncommitted at n3 when x=2 arrives.
  */
 const story = [
   put(0, 'client-1', 'x', '1'),

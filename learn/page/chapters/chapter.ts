@@ -3,8 +3,8 @@
  * This type holds the rest: a quiz question, and scenarios that run with one click. The scenario that shows a
  * failure comes before the one that shows the fix.
  *
- * There are four kinds of scenario: a simulated cluster on the Board, a stage (precomputed frames, like
- * slides), a history that the reader can edit, and a race between protocols.
+ * There are four kinds of scenario: a simulated cluster (board), precomputed pictures (stage), a history of
+ * operations that the reader can edit, and a side-by-side run of several protocols (race).
  */
 import type { Plot } from '../board/told-run.ts'
 import type { Conditions, ProtocolName } from '../race/conditions.ts'
@@ -77,14 +77,17 @@ export interface StageScenario extends Named {
   readonly logs?: EditableLogs
 }
 
-/** One text per server, terms separated by spaces: `5 6 7`. */
+/** Raft logs that the reader can edit. Each server's log is a text with the terms of its entries: `5 6 7`. */
 export interface EditableLogs {
   readonly initial: Readonly<Record<string, string>>
   /** @throws {RangeError} the logs are impossible in Raft. The message is written for the reader. */
   frames(logs: Readonly<Record<string, string>>): readonly StageFrame[]
 }
 
-/** A history whose operations the reader drags, and which sim/checker checks. */
+/**
+ * A history of client operations. The reader drags them along a time axis, and sim/checker checks whether the
+ * history is linearizable.
+ */
 export interface HistoryScenario extends Named {
   readonly kind: 'history'
   readonly bars: readonly Bar[]

@@ -82,9 +82,9 @@ export const indexOfPosition = (position: ReplicaPosition, { replicas }: Conditi
   ({ first: 0, second: 1, last: replicas - 1 })[position]
 
 /**
- * Returns how many replicas are at site A, the first of two data centres: the first replicas, enough for a
- * majority. This is the best placement for every protocol. A leader has its majority nearby, and a chain
- * crosses between the sites only once.
+ * Returns how many replicas are at site A, one of two data centres. Site A gets the first replicas, just
+ * enough for a majority. This is the best placement for every protocol: a leader has its majority nearby, and
+ * a chain crosses between the sites only once.
  */
 export const replicasAtA = ({ replicas }: Conditions): number => Math.floor(replicas / 2) + 1
 
@@ -97,8 +97,8 @@ export interface Request {
 }
 
 /**
- * Generates all requests in advance. The load is open-loop, so a slow protocol gets as many requests as a
- * fast one.
+ * Generates all requests in advance. Their times do not depend on the answers, so a slow protocol gets as
+ * many requests as a fast one.
  */
 export function requestsOf(conditions: Conditions): Request[] {
   const rng = new Rng(conditions.seed).fork('requests')

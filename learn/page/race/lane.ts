@@ -40,8 +40,8 @@ const STEP_MS = 50
 /** Long enough that no request times out during a race. */
 const TIMEOUT_MS = 60_000
 /**
- * The maximum number of reads, and of writes, that a client has in flight. Further requests wait in a queue,
- * and the wait counts towards their latency.
+ * A client has at most this many reads and this many writes in flight. Further requests wait in a queue, and
+ * the wait counts towards their latency.
  */
 const WINDOW = 24
 
@@ -54,7 +54,7 @@ export class Lane implements ShownLane {
   readonly conditions: Conditions
   readonly cluster: SimCluster
   readonly record: LaneRecord
-  /** The record is complete up to this time. It is negative until the cluster is ready. */
+  /** The simulation has been recorded up to this time. The value is negative until the cluster is ready. */
   recordedMs = -1
   #startUs = 0
   #replicas: readonly SimDataServer[] = []

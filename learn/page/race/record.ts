@@ -36,7 +36,7 @@ export interface LaneRecord {
   readonly flights: Flight[]
   readonly answers: Answer[]
   readonly work: Work[]
-  /** The membership over time. The first member of each list takes the writes. */
+  /** The list of members after each change of the membership. The first member of a list takes the writes. */
   readonly lineups: { readonly atMs: number; readonly members: readonly number[] }[]
 }
 
@@ -104,8 +104,8 @@ export function figuresAt({ requests, answers, flights }: LaneRecord, nowMs: num
   const latency = (kind: Request['kind']) => {
     const known = given.filter(({ request }) => request.kind === kind)
     const longestMs = known.length === 0 ? Infinity : Math.max(...known.map(({ tookMs }) => tookMs))
-    // Count an unanswered request once it has waited longer than the slowest answer. Otherwise a protocol
-    // that has stopped answering would keep its good latencies.
+    // Include an unanswered request in the latencies once it has waited longer than the slowest answered
+    // request. Otherwise a protocol that has stopped answering would still show low latencies.
     const overdue = open.filter(({ request, tookMs }) => request.kind === kind && tookMs > longestMs)
     return latencyOf([...known, ...overdue])
   }

@@ -1,7 +1,7 @@
 /**
  * Precomputed still pictures for the races, which run several protocols side by side. A race takes seconds to
- * simulate, but a key press must show its next pause (stop) at once. So the page displays a still picture of
- * that moment until the simulation gets there.
+ * simulate, but a key press must jump immediately to the next moment that the tutorial explains. So the page
+ * displays a still picture of that moment until the simulation gets there.
  *
  * The folder stills/ has a file for each race, with a line for each protocol.
  * test/page-chapters/races.test.ts writes the files, and fails if they differ from the simulation.

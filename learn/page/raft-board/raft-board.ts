@@ -27,8 +27,8 @@ interface RaftBoardSetup {
 
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
 /**
- * Gives every server the longest election timeout, so that the scene decides which server becomes a
- * candidate.
+ * A fake random number generator that gives every server the longest election timeout. So the tutorial's
+ * script, and not chance, decides which server becomes a candidate.
  */
 const LATE = { next: () => 0.999 }
 const WAVES_MAX = 60
@@ -36,7 +36,7 @@ const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class RaftBoard {
   readonly frames: StageFrame[] = []
-  /** The invariant whose violation stopped a core, or null. */
+  /** The invariant whose violation stopped a server's Raft code, or null. */
   violation: string | null = null
   readonly #servers = new Map<string, RaftNode>()
   readonly #cut = new Set<string>()

@@ -7,7 +7,7 @@ import type { LiveEvent, LiveHealth, StoryLine } from '../../live/snapshot.ts'
 import { type ClientAddresses, ClusterWatch, type WatchOptions } from '../../live/watch-cluster.ts'
 import { builtPage, type PageFile, pageFiles } from './page-files.ts'
 
-/** Control over the processes that the server of the page has started itself. */
+/** Controls for the cluster processes that the page's web server has started itself. */
 interface Controls {
   /** Returns the reason why no action is allowed right now, or null if actions are allowed. */
   busy(): string | null
@@ -39,7 +39,7 @@ export interface Lab {
 const HOST = '127.0.0.1'
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 const EVERY_MS = 500
-/** Without viewers, the polling interval is multiplied by this factor. */
+/** While no browser has the page open, the interval for polling the cluster is multiplied by this factor. */
 const RESTING = 2
 const WISH_CHARACTERS_MAX = 1024
 const MOVES_CHARACTERS_MAX = 1024 * 1024
@@ -47,7 +47,7 @@ const VIEWERS_MAX = 32
 /** A viewer is disconnected when this many bytes are waiting to be sent to it. */
 const BEHIND_BYTES_MAX = 4 * 1024 * 1024
 
-/** @throws as `listen` does, `EADDRINUSE` among others. */
+/** @throws if the web server cannot listen on the port, for example with `EADDRINUSE`. */
 export async function openLab(options: LabOptions): Promise<Lab> {
   const lab = new LabServer(options)
   await lab.open()
@@ -169,8 +169,8 @@ class LabServer implements Lab {
 
   async #askStudent(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { student } = this.#options
-    // Browsers do not let another site's page send this content type, so requiring it prevents forged
-    // requests.
+    // Require the JSON content type to prevent cross-site request forgery. Browsers do not let another site's
+    // page send this content type.
     if (student === undefined || request.headers['content-type'] !== 'application/json')
       return void response.writeHead(403, TEXT).end('only the page of `catenary lab board` may ask this\n')
     await sendJson(response, student(await readJson(request, MOVES_CHARACTERS_MAX)))

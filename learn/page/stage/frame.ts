@@ -13,7 +13,10 @@ export interface StageFrame {
   readonly arrows: readonly StageArrow[]
   /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
   readonly tone: StageTone
-  /** Operations of clients so far, for a space-time diagram beneath; empty where the stage has no clients. */
+  /**
+   * The client operations so far, for the space-time diagram below the picture. Empty if the scenario has no
+   * clients.
+   */
   readonly operations: readonly StageOperation[]
 }
 
@@ -69,8 +72,8 @@ export interface StageOperation {
 }
 
 /**
- * Orders the messages of one picture into rounds. A message is sent after its sender has received all earlier
- * messages to it in this picture.
+ * Orders the messages of one picture into rounds. A message goes into the first round in which its sender has
+ * already received its own incoming messages from earlier in `arrows`.
  *
  * @returns the round of each message, counted from 0.
  */

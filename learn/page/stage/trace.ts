@@ -100,7 +100,10 @@ function arrowOf(step: string, askers: Map<string, string>): StageArrow | null {
   return null
 }
 
-/** Shortens a message in a student's own format: first its kind, if it has one, and then its other fields. */
+/**
+ * Shortens a JSON message from a student's replica for display. The result has the message's kind, if it has
+ * one, and then its other fields.
+ */
 function inShort(text: string): string {
   if (!text.startsWith('{')) return text
   try {

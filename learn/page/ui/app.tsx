@@ -120,8 +120,8 @@ function Run() {
           brief={brief}
           over={(layout) => (
             <MessageLayer
-              // Messages that are drawn close together share the label of the first one in the list. The
-              // tutorial's sentences refer to the newest message, so put the newest first.
+              // Messages that are drawn close together get a single label, from the first of them in this
+              // list. In the tutorial, put the newest message first, because the explanations refer to it.
               messages={told === null ? view.messages : view.messages.toReversed()}
               hidden={view.messagesHidden}
               look={look}

@@ -25,7 +25,7 @@ function told(
 
 interface LockPlay {
   readonly frames: readonly StageFrame[]
-  /** Number of watch events until the last client had the lock. */
+  /** The total number of watch events that were delivered before the last client got the lock. */
   readonly wakeUps: number
 }
 
@@ -73,8 +73,8 @@ export function lockWithHerd(): LockPlay {
 }
 
 /**
- * Every client creates a sequential znode. The lowest one has the lock; each other client watches the next
- * lower one.
+ * Every client creates a sequential znode. The client with the lowest number has the lock. Each other client
+ * watches the znode with the next lower number.
  */
 export function lockWithoutHerd(): LockPlay {
   const stage = open()

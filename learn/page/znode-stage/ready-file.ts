@@ -94,8 +94,8 @@ export function readyWithWatch(): readonly StageFrame[] {
 }
 
 /**
- * Second interleaving: the reader comes when /ready is gone. A client that sees the new /ready sees
- * everything that was written before it.
+ * The second possible order of events: the reader starts while /ready is deleted. Once it sees the new
+ * /ready, it also sees everything that was written before /ready.
  */
 export function readyComesBack(): readonly StageFrame[] {
   const stage = begin()

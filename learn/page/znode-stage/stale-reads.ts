@@ -1,6 +1,6 @@
 /**
- * Shows that ZooKeeper's reads can be stale. The coordinator that a client is connected to answers its reads
- * alone, from the log entries that it has applied so far (ZooKeeper §4.4).
+ * Shows that ZooKeeper's reads can be stale. A coordinator answers reads without asking the other
+ * coordinators, from the log entries that it has applied so far (ZooKeeper §4.4).
  */
 import type { StageFrame } from '../stage/frame.ts'
 import { REQUESTS as ask, ZnodeStage } from './znode-stage.ts'

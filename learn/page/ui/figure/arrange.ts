@@ -24,13 +24,15 @@ export interface Dot extends Point {
   /** True if the visitor has selected the message. It is then never hidden behind another one. */
   readonly chosen: boolean
   /**
-   * Returns the size of the label, with or without the count of hidden messages. Null if the dot has no
-   * label.
+   * Returns the size of the dot's label, or null if it has none. If `several` is true, the label also counts
+   * the messages hidden behind this dot.
    */
   readonly label: (several: boolean) => Size | null
   /** The sides on which the label may be drawn, best first. */
   readonly sides: readonly Side[]
-  /** A label above or below the dot is shifted to stay between these x coordinates. */
+  /**
+   * If the label is drawn above or below the dot, it is shifted sideways to stay between these x coordinates.
+   */
   readonly between: readonly [left: number, right: number] | null
 }
 

@@ -39,8 +39,8 @@ export interface Curve {
 
 /**
  * The dimensions of the three rows: coordinators, servers and clients. Messages between neighbouring boxes
- * move on two horizontal lines, `down` to the right and `up` to the left. Both are offsets from the top of a
- * box.
+ * move on two horizontal lines. `down` is the line for messages that move right, and `up` for those that move
+ * left. Both values are distances from the top of a box.
  */
 const ROWS = [
   { height: 110, widest: 250, gap: 0.26, below: 68, down: 44, up: 66 },
@@ -70,7 +70,7 @@ export const serversOf = ({ members, joining }: ConfigView): readonly string[] =
 ]
 
 /**
- * True if there are several chains and they share no server. A guided run can then draw them side by side.
+ * True if there are several chains and they share no server. The tutorial can then draw them side by side.
  */
 export function areApart(configs: readonly ConfigView[]): boolean {
   const names = configs.flatMap(serversOf)

@@ -29,13 +29,14 @@ import { MessageDot, SIZE } from './message-dot.tsx'
 const LABELS_MAX = 24
 const LINES_MAX = 3
 const LINE_CHARACTERS = 24
-/** The length of the count of hidden messages, such as `+99`. */
+/** The number of characters in a text such as `+99`, which counts the messages hidden behind a dot. */
 const MORE_CHARACTERS = 3
 /** If the reader prefers reduced motion, a message is drawn at the middle of its path. */
 const STILL = 0.5
 const STUCK = 0.12
 /**
- * Up to this many held messages of one link are drawn side by side. Further ones are hidden behind the last.
+ * Messages that are held back on one link are drawn side by side, up to this many. Further messages are
+ * hidden behind the last one.
  */
 const BESIDE_MAX = 4
 const BESIDE = 15
@@ -92,8 +93,9 @@ function drawnOf(messages: readonly MessageView[], layout: Layout): readonly Dra
 }
 
 /**
- * Returns the sides for a message's label. Within a row, it is above a message that moves right and below one
- * that moves left, so that labels of the two lanes do not collide. Between rows, it is beside the message.
+ * Returns the sides of a message on which its label may be drawn. Within a row, the label is above a message
+ * that moves right and below one that moves left, so that labels of the two directions do not collide.
+ * Between rows, the label is beside the message.
  */
 function sidesOf(curve: Curve, along: boolean): readonly Side[] {
   if (!along) return ['right', 'left', 'above', 'below']

@@ -16,11 +16,14 @@ import { ProcessNote } from './node-menu.tsx'
 
 const RING = 2 * Math.PI * 8
 const SLOTS_MAX = 7
-/** The width of the box that shows one log entry, for a sequence number of two digits and of three digits. */
+/** The width of the box that shows one log entry. `WIDER_SLOT` is for sequence numbers with three digits. */
 const SLOT_WIDTH = 20
 const WIDER_SLOT = 25
 const THREE_DIGITS = 100
-/** How many digits of a log entry's sequence number its box shows. The tooltip has all of them. */
+/**
+ * A log entry's box shows at most this many digits of its sequence number. The tooltip shows the whole
+ * number.
+ */
 const DIGITS_SHOWN = 3
 
 /** Draws a ring that empties as the lease runs out. */
@@ -177,7 +180,10 @@ interface ServerCardProps {
   readonly chain: string
   /** True if the card must name its chain, because other chains are drawn beside it. */
   readonly namesChain: boolean
-  /** The epoch of the committed configuration. It shows which replicas still use an older one. */
+  /**
+   * The epoch of the chain's committed configuration. The card uses it to show that a replica has an older
+   * epoch.
+   */
   readonly epoch: number
   readonly isWide: boolean
   readonly at: CardBox

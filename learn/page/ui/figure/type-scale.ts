@@ -6,8 +6,9 @@ export const TYPE_PX = 14
 const PHONE_BELOW = 580
 
 /**
- * Returns the scale of the text and the figure. In lecture mode and in an embedded scene, it is the largest
- * scale at which a guided run fits into the window. A real cluster needs more space.
+ * Returns the scale of the text and the figure. In lecture mode, and when the page is embedded in another
+ * site, it is the largest scale at which a tutorial scenario fits into the window. The view of a real cluster
+ * needs more space, so it has its own scale.
  */
 export function typeScale({ lecture, embed, route }: PageState): number {
   if ((!lecture && !embed) || innerWidth < PHONE_BELOW) return 1

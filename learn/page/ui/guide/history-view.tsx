@@ -27,8 +27,8 @@ const KEY_STEPS: Readonly<Record<string, number>> = { ArrowLeft: -TIME_STEP, Arr
 const percent = (time: number) => `${(100 * time) / TIME_END}%`
 
 /**
- * A history whose operations the visitor can drag. The verdict is hidden until the visitor asks for it or
- * changes a bar.
+ * Draws client operations as bars that the visitor can drag. Whether the history is linearizable stays hidden
+ * until the visitor asks or moves a bar.
  */
 export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
@@ -172,7 +172,10 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
   )
 }
 
-/** Draws the checker's order as a line through the bars, which never goes back in time. */
+/**
+ * Draws the linearization that the checker found, as a line through the operations' bars. The line never goes
+ * back in time.
+ */
 function Order({ points, rows }: Pick<BarVerdict, 'points'> & { readonly rows: number }) {
   const positions = points.map(({ index, at }) => ({
     x: percent(at),

@@ -16,7 +16,7 @@ import { usePage } from '../run/page.ts'
 /** How many steps (frames) of a scenario fit side by side in the space-time diagram, with their labels. */
 const ACROSS = 10
 /**
- * The fraction of one step's width in the space-time diagram that the step's message arrows take together.
+ * In the space-time diagram, the message arrows of one step together take this fraction of the step's width.
  */
 const FLIGHT = 0.8
 

@@ -25,8 +25,8 @@ interface StopBarProps {
  */
 const NUMBERED_MAX = 8
 /**
- * The delay before the simulation of a neighbouring slide starts in the background. A reader who pages
- * quickly through the slides then starts no needless simulations.
+ * The page simulates a neighbouring slide's scenario in the background, but only after this delay. So a
+ * reader who pages quickly through the slides starts no needless simulations.
  */
 const PREPARE_AFTER_MS = 150
 

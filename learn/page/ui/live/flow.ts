@@ -8,8 +8,9 @@ export interface LinkFlow {
   readonly from: string
   readonly to: string
   /**
-   * The entries per second that the successor received. `acksPerSecond` counts the entries per second whose
-   * commit the predecessor learnt of. Null if a server did not answer the poll.
+   * The rates on this link. `entriesPerSecond` counts the entries that the successor received.
+   * `acksPerSecond` counts the entries that were acknowledged to the predecessor as committed. Null if a
+   * server did not answer the poll.
    */
   readonly entriesPerSecond: number | null
   readonly acksPerSecond: number | null

@@ -36,7 +36,10 @@ const ROLES: Readonly<Record<string, ReplicaRole>> = {
 const RAFT_ROLES: readonly RaftRole[] = ['leader', 'follower', 'candidate', 'pre-candidate']
 
 interface LiveMoment {
-  /** The arrival time of the snapshot, by the clock that animates the lease rings. */
+  /**
+   * The time at which the cluster's status arrived. It uses the same clock as the animated rings that show
+   * the remaining time of each lease.
+   */
   readonly atMs: number
   /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number

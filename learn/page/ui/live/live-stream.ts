@@ -13,8 +13,8 @@ export interface LiveState {
   /** The arrival time of the snapshot, by the browser's clock. */
   readonly cameMs: number
   /**
-   * The last few snapshots. Rates are computed across several polls, because the time of a single poll is
-   * imprecise.
+   * The last few snapshots of the cluster. Rates are averaged over several polls, because the timing of a
+   * single poll is imprecise.
    */
   readonly before: readonly LiveSnapshot[]
   /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
@@ -25,10 +25,10 @@ export interface LiveState {
 }
 
 const STORY_MAX = 500
-/** Five minutes at two polls per second. */
+/** The number of points that a chart keeps: five minutes at two polls per second. */
 const POINTS_MAX = 600
 
-/** Two seconds at two polls per second. */
+/** The number of earlier snapshots that are kept: two seconds at two polls per second. */
 const BEFORE_MAX = 4
 
 const NOTHING: LiveState = {

@@ -74,7 +74,10 @@ function Alone() {
   )
 }
 
-/** Extra height for the rates, the address and a button, which need more lines in narrow cards. */
+/**
+ * Returns the extra height of a real process's card, which also shows request rates, an address and a button.
+ * These need more lines in a narrow card.
+ */
 const TALLER: Taller = (row, width) => {
   if (row === 0) return width < WIDE ? 90 : 68
   return width < NARROW ? 138 : width < WIDE ? 70 : 40
@@ -83,7 +86,7 @@ const NARROW = 120
 const WIDE = 185
 const EVERY_MS = 100
 
-/** Uses real time, so that the lease rings keep emptying between snapshots. */
+/** A clock that uses real time, so that the display of each lease keeps counting down between two polls. */
 const WALL_CLOCK: Clock = {
   onPaint: (painter) => {
     painter(Date.now())

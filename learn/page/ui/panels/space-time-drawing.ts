@@ -98,8 +98,8 @@ const BEHIND_ALPHA = 0.7
 /** The estimated width of a character in pixels. Measuring each label would take longer than drawing it. */
 const CHARACTER = 5.8
 /**
- * An arrow gets no label if it is narrower than this fraction of half the label's width. It would be unclear
- * which arrow the label belongs to.
+ * An arrow gets a label only if the arrow's width is at least `ALONG_LEAST` times half the label's width. On
+ * a shorter arrow, it would be unclear which arrow the label belongs to.
  */
 const ALONG_LEAST = 0.5
 /** The right margin, which fits half of a time label. */

@@ -31,7 +31,10 @@ export async function jumpTo(page: Page, what: Interesting, text: string): Promi
 
 const MARKS_MAX = 300
 
-/** Rounds the length of the run up, so that the marks are not redrawn each time the run grows slightly. */
+/**
+ * Rounds up the duration of the run, so that the timeline's event marks are not redrawn each time the run
+ * grows slightly.
+ */
 function coarse(spanMs: number): number {
   const leap = 10 ** Math.floor(Math.log10(Math.max(1, spanMs))) / 100
   return Math.ceil(spanMs / leap) * leap

@@ -1,8 +1,8 @@
 import { Component, type ComponentChild, type FunctionComponent } from 'preact'
 
 /**
- * Redraws a component only if one of its props differs by `===`. This is cheap and exact, because views share
- * their unchanged parts.
+ * Redraws a component only if one of its props differs by `===`. This cheap test is enough, because the
+ * page's data reuses the same object for each part that has not changed.
  */
 export function memo<Props extends object>(Inner: FunctionComponent<Props>) {
   return class Memo extends Component<Props> {

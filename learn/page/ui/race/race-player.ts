@@ -29,17 +29,20 @@ const OPENING_SPEED = 1 / 50
  */
 const SLICE_MS = { playing: 4, waiting: 15 }
 /**
- * Playback advances by at most this much real time per animation frame. So after a late frame it falls
- * behind, and does not jump forward.
+ * Playback advances by at most this much real time per animation frame. So if the browser delays a frame,
+ * playback continues smoothly instead of jumping forward.
  */
 const FRAME_MAX_MS = 100
-/** Messages move in every frame. Numbers change less often, so that they can be read. */
+/**
+ * The interval at which the displayed statistics are updated. Updating them in every frame would make them
+ * unreadable.
+ */
 const NUMBERS_EVERY_MS = 160
 
 /**
  * Plays a race, which is a side-by-side run of several protocols. It simulates and records the run ahead of
  * the displayed moment. Playing and seeking only read the record, so they cannot change the outcome. The
- * current step and the visitor's changed settings are kept in the page's state, and not here.
+ * page's state, not this class, holds the current step and the settings that the visitor has changed.
  */
 export class RacePlayer implements Clock {
   conditions: Conditions
@@ -90,8 +93,8 @@ export class RacePlayer implements Clock {
   }
 
   /**
-   * True if the visitor has to wait for the simulation. A still picture can be displayed meanwhile, but
-   * cannot be played.
+   * True if the visitor has to wait for the simulation. Meanwhile the page can display a precomputed picture,
+   * but cannot play.
    */
   get isWaiting(): boolean {
     return this.isBehind && (this.playing || this.#still.length === 0)

@@ -12,7 +12,10 @@ export type Shade = 'light' | 'dark'
 export interface PageState {
   readonly route: Route
   readonly theme: Theme
-  /** The effective theme: light or dark. Canvas drawings depend on it, because they read the colours. */
+  /**
+   * The effective theme: light or dark. Canvas drawings must be redrawn when it changes, because their
+   * colours change.
+   */
   readonly shade: Shade
   readonly lecture: boolean
   /** If true, the page shows one scene without toolbars, for slides and other sites (`?embed`). */
@@ -74,7 +77,10 @@ export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
 export class Page {
   readonly runner = new Runner()
   state: PageState = FIRST
-  /** The actions of the playback keys. The visible `StopBar` sets them. */
+  /**
+   * What the keyboard shortcuts for playback do. The bar with the playback buttons (`StopBar`) sets this
+   * field.
+   */
   player: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
   readonly #listeners = new Set<() => void>()
 
@@ -102,7 +108,7 @@ export function useEveryChange(page: Page): void {
   useLayoutEffect(() => page.onChange(() => again((count) => count + 1)), [page])
 }
 
-/** The clock of the animations. It provides the time, and calls them when they must be redrawn. */
+/** The clock of the animations. It provides the time, and calls each animation when it must be redrawn. */
 export interface Clock {
   /** @returns a function that unregisters the painter. */
   onPaint(painter: Painter): () => void

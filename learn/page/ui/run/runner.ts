@@ -13,8 +13,8 @@ const BUDGET_MS = 9
 /** The virtual time that is simulated between two checks of the frame's time budget. */
 const CHUNK_MS = 25
 /**
- * Playback advances by at most this much real time per animation frame. So after a late frame it falls
- * behind, and does not jump forward.
+ * Playback advances by at most this much real time per animation frame. So if the browser delays a frame,
+ * playback continues smoothly instead of jumping forward.
  */
 const FRAME_MAX_MS = 100
 /**
@@ -39,8 +39,8 @@ interface RunSetup {
 const breathe = () => new Promise<void>((resolve) => setTimeout(resolve))
 
 /**
- * True if the newest violation is the first one with its text. A rule that stays broken is reported again and
- * again, but only its first report should pause the run.
+ * True if the newest violation of a protocol rule has not been reported before. A rule that stays broken is
+ * reported again and again, but only the first report should pause the run.
  */
 function isNews({ marks }: BoardHistory): boolean {
   const last = marks.findLast(({ kind }) => kind === 'violation' || kind === 'not-linearizable')
@@ -154,8 +154,8 @@ export class Runner {
   }
 
   /**
-   * Yields to the browser during a recording, so that the page stays responsive. It does not yield if the
-   * reader is waiting for the recording.
+   * Yields to the browser while a scenario is simulated in the background, so that the page stays responsive.
+   * It does not yield if the reader is waiting for a scenario to load.
    */
   readonly #breatheInBackground = async (): Promise<void> => {
     if (this.loading || performance.now() < this.#breathedMs + BUDGET_MS) return
@@ -210,8 +210,9 @@ export class Runner {
   }
 
   /**
-   * Advances to the next significant event. If the visitor has gone back in time in a run that is not a
-   * tutorial scenario, it advances by 5 ms instead, because no list of events is kept for such a run.
+   * Advances to the next significant event. If the visitor has gone back in time, it advances by 5 ms
+   * instead, because the times of past events are unknown. Tutorial scenarios are an exception: they record
+   * those times.
    */
   step(): Promise<void> {
     this.playing = false

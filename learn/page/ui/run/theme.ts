@@ -7,7 +7,10 @@ const shadeOf = (theme: Theme): Shade => {
   return DARK.matches ? 'dark' : 'light'
 }
 
-/** Sets the CSS theme before the page's state, because drawings read the colours when the state changes. */
+/**
+ * Changes the theme. It updates the CSS first and the page's state second, because the state change makes
+ * drawings read their colours from the CSS.
+ */
 export function setTheme(page: Page, theme: Theme): void {
   const shade = shadeOf(theme)
   document.documentElement.dataset['theme'] = shade

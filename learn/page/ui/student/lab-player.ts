@@ -30,8 +30,8 @@ export class LabPlayer {
   }
 
   /**
-   * The next event (move) of the run. After the last recorded event, it is the delivery of something that is
-   * still in flight.
+   * The next event (move) of the run. If all recorded events have been played, this is the delivery of a
+   * message or configuration that is still in flight.
    */
   get upcoming(): BoardMove | undefined {
     return (
