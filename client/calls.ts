@@ -108,8 +108,8 @@ export class Calls {
   }
 
   /**
-   * Sends a read to a chain that the caller names, as scans and watches do. Other reads find their chain by
-   * their key.
+   * Sends a read to the chain that the caller names. Scans and watches read this way, while other reads are
+   * routed by their key.
    */
   ask(chain: ChainId, command: ChangesCommand, options: GetOptions): Promise<ChangesResult>
   ask(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
@@ -241,7 +241,7 @@ export class Calls {
     return [...groups.values()]
   }
 
-  /** @throws {StoreError} `CROSS_CHAIN`: the keys of a transaction are of different chains. */
+  /** @throws {StoreError} `CROSS_CHAIN`: the keys of a transaction belong to different chains. */
   checkOneChain(keys: readonly Key[]): void {
     const [first] = keys
     if (first === undefined) throw badArgument('name at least one key')

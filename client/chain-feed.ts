@@ -84,8 +84,8 @@ const PAGE_CHANGES = 1_000
 const PAGE_MEMBERS = 256
 
 /**
- * A range of keys that one page of the initial snapshot contained. The page showed the chain's state at seq
- * `at`. So the feed skips changes of these keys up to `at`: the page already includes them.
+ * A range of keys that was read as one page of a watch's initial snapshot. That page shows the chain's state
+ * at seq `at`. So the changefeed skips changes of these keys up to `at`: the page already includes them.
  */
 interface Covered {
   /** The last key of the range, or null if the range includes all remaining keys. */
@@ -110,7 +110,8 @@ export class ChainFeed {
   /** Whether more pages of the snapshot have to be read. */
   #hasPages: boolean
   /**
-   * The collections, such as hashes, in the snapshot's latest page whose members have not been delivered yet.
+   * The collections, such as hashes, that still have members to deliver. They come from the latest page of
+   * the watch's initial snapshot.
    */
   #collections: ReadCollection[] = []
   /** Iterator over the members of the first of `#collections`. */
@@ -160,9 +161,9 @@ export class ChainFeed {
   /** Records that the caller has handled all changes that it has taken. */
   markHandled(): void {
     if (this.isEmpty && this.#after !== null && !this.#inSnapshot)
-      // Normally a later watch resumes after the last entry that was read. But if that entry moved keys here,
-      // we may still wait for their old chain. A later watch must then read the entry again, so that it waits
-      // too.
+      // A later watch normally resumes after the last entry that was read. There is one exception: that entry
+      // moved keys here from another chain, and we still wait for that chain's older changes (`#waitsFor`).
+      // Then the later watch must read the entry again, so that it also waits for those changes.
       this.position = this.#after.seq + (this.#waitsFor === null ? 1 : 0)
   }
 
@@ -175,10 +176,11 @@ export class ChainFeed {
   }
 
   /**
-   * Whether the caller has taken all changes up to `upTo`, the seq at which slots (groups of keys) moved away
-   * from this chain. The feed of their new chain waits for this.
+   * Whether the caller has taken all changes up to seq `upTo`, at which keys moved from this chain to another
+   * one. The other chain's feed waits until this is true, so that each key's changes stay in order.
    *
-   * @throws {StoreError} if a page of the snapshot was read after the move, and so lacked the moved keys.
+   * @throws {StoreError} if a page of the initial snapshot was read after the move, and so lacked the moved
+   * keys.
    */
   hasShown(upTo: number): boolean {
     if (this.#lastPageAt >= upTo)
@@ -201,8 +203,9 @@ export class ChainFeed {
   }
 
   /**
-   * Ends the feed of a chain that was removed from the cluster, and whose last change is at seq `end`. The
-   * feed keeps its position, so that a watch that resumes from it knows that it has missed no change.
+   * Ends the feed of a chain that was removed from the cluster. `end` is the seq of the chain's last change.
+   * The feed keeps its position, so that a later watch can resume there and know that it has missed no
+   * change.
    */
   async #endAt(end: number): Promise<void> {
     this.#after ??= { epoch: NO_EPOCH, seq: asSeq(end) }

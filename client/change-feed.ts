@@ -14,8 +14,8 @@ import {
 
 export interface ChangeFeedPorts extends FeedPorts {
   /**
-   * Called when keys move to chain `to`, which this feed does not read and the cluster map does not list yet.
-   * Default: read that chain's changes from its first entry.
+   * Called when keys move to a chain `to` that is unknown: this feed does not read it, and the cluster map
+   * does not list it yet. By default, the feed starts to read that chain from its first entry.
    */
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
@@ -100,9 +100,9 @@ export class ChangeFeed {
         this.close()
         throw this.#error
       }
-      // Start to read a new chain as soon as the map lists it. A chain keeps only its recent entries, and a
-      // new chain soon copies many keys from other chains. If we started later, its first entries would be
-      // gone.
+      // Start to read a new chain as soon as the cluster map lists it. A chain keeps only its recent entries,
+      // and a new chain writes many entries while it copies keys from other chains. If we started later, its
+      // first entries would already be deleted.
       if (this.#feeds.every((feed) => feed.isFollowing))
         for (const chain of this.#ports.map.chains) this.addNew(chain)
       for (const feed of this.#feeds) if (!feed.asking && !feed.hasEnded) this.#ask(feed)

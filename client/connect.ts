@@ -28,13 +28,13 @@ export interface ConnectOptions {
   /** The cluster name that the servers were started with. Default: `catenary`. */
   readonly cluster?: string
   /**
-   * The id of the only cluster that this client may use. Pass the `clusterId` of an earlier client to keep
-   * using its watch positions or versions. Default: the first cluster that answers.
+   * The id of the only cluster that this client may use. To keep using the watch positions or versions of an
+   * earlier client, pass that client's `clusterId`. Default: the first cluster that answers.
    */
   readonly clusterId?: string
   /**
-   * The user name, if the servers require a login (`catenary user add`). The servers must then also prove
-   * that they know this user. Over nats, the broker's accounts are used instead.
+   * The user name, if the servers require a login (see `catenary user add`). The login is mutual: the servers
+   * must also prove that they know this user. The nats transport uses the NATS broker's accounts instead.
    */
   readonly user?: string
   /** Password of `user`. It is never sent. */

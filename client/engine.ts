@@ -52,7 +52,10 @@ export class Engine implements ClientOutbox {
   readonly #batches = new Map<string, ClientMessage[]>()
   #nextId = 1
   #isSendPlanned = false
-  /** Runs while any request is outstanding, and keeps the process alive during that time. */
+  /**
+   * The timer that checks timeouts. It runs while any request is outstanding, and keeps the process alive
+   * during that time.
+   */
   #ticker: Timer | null = null
   #slowTicker: Timer | null = null
   readonly #sleep: SleepWatch | null
@@ -77,7 +80,10 @@ export class Engine implements ClientOutbox {
     this.#bootstrap = options.bootstrap
   }
 
-  /** The event handlers with which the caller must open the transport that it then passes to `start`. */
+  /**
+   * The event handlers for the transport. The caller opens a transport with them, and then passes that
+   * transport to `start`.
+   */
   get events(): TransportEvents {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
@@ -206,7 +212,7 @@ export class Engine implements ClientOutbox {
    */
   release(peer: string): void {
     const address = this.#bootstrap.get(peer)
-    if (address === undefined) return // with nats, servers have no separate bootstrap link
+    if (address === undefined) return // the nats transport reaches servers by id, not by address
     this.#transport?.setAddress(peer, null)
     this.#transport?.setAddress(peer, address)
   }

@@ -1,6 +1,7 @@
 /**
- * Checks the objects that applications pass in. A misspelt condition must not become a write without a
- * condition, and a caller in JavaScript has no compiler to notice it.
+ * Checks the objects that applications pass in, such as options. Without this check, a misspelt condition
+ * would turn a conditional write into an unconditional one. A caller in plain JavaScript has no compiler that
+ * notices such mistakes.
  */
 import type { TlsOptions } from '../transport/tls-options.ts'
 
@@ -15,7 +16,10 @@ export type Kind =
   | 'object'
   | 'null'
 
-/** Lists the kinds of value that each field may have. The compiler demands every field of the type. */
+/**
+ * Lists the kinds of value that each field may have. The compiler checks that every field of `Given` is
+ * listed.
+ */
 export type Fields<Given> = { readonly [Name in keyof Given]-?: readonly Kind[] }
 
 export const BYTES = ['string', 'bytes'] as const

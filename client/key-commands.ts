@@ -81,11 +81,14 @@ export interface MembersOptions extends GetOptions {
 
 /** A field of a hash, or a member of another collection. */
 export interface Member {
-  /** The name read as UTF-8; empty in a list. */
+  /** The member's name, decoded as UTF-8. It is empty for the members of a list, which have no names. */
   readonly field: string
   /** The name as raw bytes, for names that are not valid UTF-8. */
   readonly fieldBytes: Uint8Array
-  /** The value of the field, or the score of a member of a sorted set. Empty in a set. */
+  /**
+   * The value of a hash's field, or the score of a sorted set's member. It is empty for the members of a
+   * plain set.
+   */
   readonly value: Buffer
 }
 
@@ -151,7 +154,8 @@ const listed: ReadPage = async (commands, { cursor, pageSize }, options) => {
     const next = values.length < pageSize ? null : String(end)
     return { members: values.map((value) => memberOf(EMPTY, value)), next }
   } catch (error) {
-    // Unlike a scan, LRANGE does not shorten its reply when values are large. So retry with a smaller page.
+    // LRANGE fails if its reply would be too large, whereas the scan commands return fewer items. So retry
+    // with a smaller page.
     if (!(error instanceof StoreError && error.code === 'TOO_LARGE') || pageSize === 1) throw error
     return listed(commands, { cursor, pageSize: Math.ceil(pageSize / 4) }, options)
   }

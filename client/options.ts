@@ -49,7 +49,8 @@ export interface WatchOptions {
 }
 
 /**
- * The result of a conditional write. `version` is 0 if nothing had to be written: a delete of an absent key.
+ * The result of a conditional write. `version` is 0 if nothing had to be written, as when an absent key is
+ * deleted.
  */
 export type WriteOutcome =
   | { readonly applied: true; readonly version: number }

@@ -21,8 +21,9 @@ const MOVE_PAUSE_MS = 20
 type Page = ReadResult & { type: 'page' }
 
 /**
- * Returns the key after which the next page of a scan begins: the page's last key or, if the page is empty,
- * the last key that the server has skipped.
+ * Returns the key after which the next page of a scan begins. Normally that is this page's last key. A page
+ * can be empty if the server has only skipped keys that belong to another chain. Then it is the last skipped
+ * key.
  */
 export const endOfPage = ({ keys, skippedTo }: Page): Key | null => keys.at(-1) ?? skippedTo ?? null
 
@@ -108,10 +109,10 @@ export interface ScanMap {
 }
 
 /**
- * Scans all chains, even while slots (groups of keys) move between them. A plain scan would miss keys that
- * move to a chain that it has already read. So each page request names the last move of that chain that we
- * know, and the chain refuses the request if there was another move since. The scan then restarts with the
- * newer map, after the last key that it returned.
+ * Scans all chains, even while keys move between them. A plain scan would miss keys that move to a chain that
+ * it has already read. So each request for a page carries the id of the chain's last move that we know of.
+ * The chain refuses the request if there was a later move. The scan then continues with the newer cluster
+ * map, after the last key that it has returned.
  *
  * @param options.from - the scan begins after this key. Default: at the first key.
  * @param options.patienceMs - the scan fails if its requests are refused for this long.

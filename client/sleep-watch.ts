@@ -2,7 +2,8 @@ import type { EventLoop } from '../protocol/timers.ts'
 
 /**
  * Detects that the machine was suspended. A suspension stops the monotonic clock but not the wall clock, so
- * the wall clock gains time. Setting the wall clock forward looks the same, which is harmless.
+ * the wall clock gets ahead of the monotonic one. Setting the wall clock forward is mistaken for a
+ * suspension, which is harmless.
  */
 export class SleepWatch {
   readonly #loop: EventLoop
@@ -26,7 +27,7 @@ export class SleepWatch {
 }
 
 /**
- * A suspension of the machine that is shorter than this is ignored. That is safe for the read cache, because
- * the client ends each lease on a cached key early, by a larger margin.
+ * A suspension of the machine is ignored if it is shorter than this. That is safe for the read cache, because
+ * the client ends each lease on a cached key early, by more than this time.
  */
 const UNNOTICED_MS = 50

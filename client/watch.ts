@@ -18,8 +18,8 @@ const toText = (text: string): string => Buffer.from(text, 'latin1').toString('u
 export class Change {
   readonly chain: string
   /**
-   * Number of the entry in its chain; all writes of a transaction share it. It is the key's `version` after
-   * the write.
+   * The number of the write's log entry in its chain. All writes of a transaction share it. It is also
+   * the key's `version` after the write.
    */
   readonly seq: number
   /**
@@ -30,8 +30,8 @@ export class Change {
   /** The key read as UTF-8. */
   readonly key: string
   /**
-   * The field of a hash, or the member of a set or sorted set, that has changed. It is empty in a list. Null:
-   * the key itself has changed.
+   * The field of a hash, or the member of a set or sorted set, that has changed. It is '' if an item of a
+   * list has changed, and null if the key itself has changed.
    */
   readonly field: string | null
   /** The type of the key; null: it was deleted, or has expired. */
@@ -129,14 +129,15 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
   }
 
   /**
-   * Returns all available changes, and waits if there are none. The changes of one log entry are never split
-   * over two pages. They count as handled when it returns. An empty page means that the watch was closed.
+   * Returns all available changes as one page, and waits if there are none. The changes of one log entry are
+   * never split over two pages. `positions` already counts the returned changes as handled. An empty page
+   * means that the watch was closed.
    *
    * @throws as `next` does.
    *
    * @example
    * for (let page = await watch.nextPage(); page.length > 0; page = await watch.nextPage())
-   * await index(page, watch.positions)
+   *   await index(page, watch.positions)
    */
   async nextPage(): Promise<Change[]> {
     const page: Change[] = []

@@ -41,15 +41,16 @@ export const ANYBODY: Principal = { name: 'default', member: true, grants: EVERY
 export const MEMBER: Principal = { name: 'member', member: true, grants: EVERYTHING }
 
 /**
- * Each client session records its owner, who alone may use it. This owner stands for all peers that are not
- * named users: operators, other servers, and every client of a cluster without authentication.
+ * The owner that is recorded for a client session if its client is not a named user. That applies to
+ * operators, to other servers, and to every client of a cluster without authentication. Only a session's
+ * owner may use the session.
  */
 export const OPERATORS = ''
 
 /**
  * Returns the text that is recorded as the owner of the client sessions that `principal` opens. Only the
- * owner can use a session. For a user it is made of the name and the `generation`, separated by a slash,
- * which no user name contains.
+ * owner can use a session. For a user, the text is `name/generation`. That is unambiguous, because no user
+ * name contains a slash.
  */
 export const ownerOf = ({ member, name, generation = '' }: Principal): string =>
   member ? OPERATORS : `${name}/${generation}`

@@ -19,8 +19,8 @@ import { FIRST_VERSION } from './versions.ts'
 export interface Member {
   readonly server: ServerId
   /**
-   * The server's incarnation (the number of its current run) when it joined. A restart or a new coordinator
-   * session gives the server a new incarnation, and it must then join the chain again.
+   * The server's incarnation when it joined the chain. An incarnation numbers one run of a server. A restart
+   * or a new coordinator session gives the server a new incarnation, and it must then join the chain again.
    */
   readonly incarnation: Incarnation
   /**
@@ -29,8 +29,8 @@ export interface Member {
    */
   readonly serving: boolean
   /**
-   * Whether the member is about to be removed from the chain. Its lease still allows it to answer strong
-   * reads, so it must stop answering them before it is removed.
+   * Whether the member is about to be removed from the chain. It must stop answering strong reads before it
+   * is removed, because its lease would still allow it to answer them afterwards.
    */
   readonly leaving: boolean
 }
@@ -67,8 +67,8 @@ export interface ChainConfig {
   readonly joining: Joiner | null
   readonly slots: readonly SlotRange[]
   /**
-   * Set while the head is being replaced on purpose. The head must hold new writes back, because the next
-   * configuration may make it the tail.
+   * Set during a planned change of the head, as opposed to a failover. The head must hold new writes back,
+   * because the next configuration may make it the tail.
    */
   readonly yielding?: true
   /** The move of slots (hash ranges of keys) to or from this chain that is in progress, if any. */
@@ -80,8 +80,8 @@ export interface ChainConfig {
    */
   readonly moved?: { readonly number: number; readonly with: ChainId }
   /**
-   * The version of the last log entry with which this chain handed slots (hash ranges of keys) to another
-   * chain. Absent if it never did.
+   * The version of the log entry with which this chain last gave slots (hash ranges of keys) away to another
+   * chain. Absent if it never gave any away.
    */
   readonly givenUpTo?: number
   /**
@@ -181,8 +181,8 @@ function namesEachServerOnce({ members, joining }: ChainConfig): boolean {
 }
 
 /**
- * Who receives a message that is sent to another chain: its head, all its members, or one server. With `head`
- * or `members`, the sender need not know which servers form that chain.
+ * Who receives a message that is sent to another chain: its head, all its members, or one named server. A
+ * sender that chooses `head` or `members` need not know which servers form that chain.
  */
 export type Addressee = 'head' | 'members' | { readonly server: ServerId }
 

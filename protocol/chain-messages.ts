@@ -24,13 +24,18 @@ export type ChainMessage =
        * incarnation is ignored.
        */
       readonly incarnation: Incarnation
-      /** Numbers the sender's attempts, so that a late `link-accept` of an earlier one is dropped. */
+      /**
+       * Numbers the sender's attempts to link to its predecessor, so that it can drop a late `link-accept`
+       * that answers an earlier attempt.
+       */
       readonly attempt: number
       readonly last: Position
       readonly commit: Position
       /**
-       * The number of the snapshot that the sender is receiving from this peer. 0 if its state is complete,
-       * and -1 if it has an incomplete snapshot from another peer.
+       * Says whether the sender is in the middle of copying a snapshot:
+       * - A positive number identifies the snapshot that it is copying from the receiver of this request.
+       * - 0 means that its data is complete.
+       * - -1 means that it has an incomplete snapshot from another server.
        */
       readonly transfer: number
     }
@@ -49,9 +54,9 @@ export type ChainMessage =
       readonly attempt: number
       readonly from: Position
       /**
-       * The number of the snapshot that the successor will receive, or 0 if it needs none. If this equals
-       * `transfer` of the request, the interrupted snapshot continues, with page numbers from 0 again.
-       * Otherwise a new snapshot begins.
+       * Identifies the snapshot that the successor will receive, or is 0 if it needs none. If the
+       * `link-request` had the same number, that interrupted snapshot continues, and its pages are numbered
+       * from 0 again. Otherwise a new snapshot begins.
        */
       readonly transfer: number
       /**
@@ -61,8 +66,8 @@ export type ChainMessage =
        */
       readonly last: Seq
       /**
-       * Whether the sender already answers requests as a member, and has adopted this epoch. Only then may a
-       * new successor start to answer requests on the basis of `last`.
+       * Whether the sender already answers requests as a member, and has adopted this epoch. If so, a new
+       * successor may start to answer requests once it has the entries up to `last`. Otherwise it may not.
        */
       readonly serving: boolean
     }
@@ -79,8 +84,8 @@ export type ChainMessage =
       readonly entries: readonly Entry[]
       readonly upstreamDurable: Seq
       /**
-       * The highest committed seq that the sender knows. Only a new replica that does not answer requests yet
-       * uses it, because such a replica cannot commit entries itself.
+       * The highest committed seq that the sender knows. The receiver uses it only while it is a new replica
+       * that does not answer requests yet, because it cannot commit entries itself during that time.
        */
       readonly commit: Seq
       /** The sender's monotonic clock, in ms. `ack` echoes it, and the sender measures the round trip. */
@@ -111,8 +116,8 @@ export type ChainMessage =
       readonly items: readonly ({ readonly key: Key } & Versioned)[]
       readonly sessions: readonly SnapshotSession[]
       /**
-       * Whether this is the last page. The state is complete once the entries up to `upTo` have been applied
-       * over it.
+       * Whether this is the snapshot's last page. The receiver's data is complete once it has also applied
+       * the log entries up to `upTo`.
        */
       readonly done: boolean
       readonly upTo: Seq
@@ -132,9 +137,9 @@ export type ChainMessage =
       readonly commit: Seq | null
     }
   /**
-   * Lets a replica answer strong reads when no lease proves that the configuration is still current. The
-   * replica sends the barrier to the head, it travels down the chain like a write, and the tail replies with
-   * its commit point (ARCHITECTURE §6).
+   * Lets a replica answer strong reads without a lease. The replica sends the barrier to the head, and the
+   * barrier travels down the chain like a write. That proves that the configuration is still current. The
+   * tail replies with its commit point (ARCHITECTURE §6).
    */
   | { readonly type: 'barrier'; readonly epoch: Epoch; readonly query: number; readonly origin: string }
   | { readonly type: 'barrier-reply'; readonly epoch: Epoch; readonly query: number; readonly commit: Seq }
@@ -178,8 +183,8 @@ export type ChainMessage =
       /** Identifies the move of keys between the two chains (`SlotMove.number`). */
       readonly move: number
       /**
-       * How far the sender has copied the changes of the chain that gives the keys away, as a position in
-       * that chain's log. Null in the first request.
+       * The position in the log of the keys' old chain up to which the sender has copied that chain's
+       * changes. Null in the first request.
        */
       readonly upTo: Position | null
       /** The last key that was copied, or null at the start. */
@@ -197,15 +202,15 @@ export type ChainMessage =
       readonly type: 'slots-page'
       readonly epoch: Epoch
       /**
-       * The epoch in the request that this page answers. The receiver drops the page if its own chain has
-       * changed epoch since.
+       * The epoch of the `slots-request` that this page answers. The receiver drops the page if its own chain
+       * has a newer epoch by now.
        */
       readonly askedIn: Epoch
       readonly request: number
       readonly items: readonly MovedItem[]
       /**
-       * The position in the sender's log whose state this page shows. Null if the sender no longer has the
-       * changes since the requested position.
+       * This page shows the keys as they were at this position of the sender's log. Null if the sender has
+       * discarded the changes since the position that was requested.
        */
       readonly upTo: Position | null
       readonly after: Key | null
@@ -222,9 +227,9 @@ export type ChainMessage =
       readonly version: Seq
     }
   /**
-   * Asks "is this move of keys still unfinished?". A replica sends it before it answers reads of keys that
-   * its chain has given up, because their new chain may already have overwritten them. It goes to every
-   * member of the new chain. The epoch is that of the sender's chain.
+   * Asks whether a move of keys between two chains is still unfinished. A replica of the keys' old chain
+   * sends it to every member of their new chain, before it answers reads of those keys. It must ask because
+   * the new chain may already have overwritten them. The epoch is that of the sender's chain.
    */
   | { readonly type: 'slots-query'; readonly epoch: Epoch; readonly move: number; readonly query: number }
   /**

@@ -25,9 +25,9 @@ export interface RequestIdentity {
 }
 
 /**
- * Messages from a native client to a data server. The reply repeats `call`, which is unique for a client and
- * its incarnation. Writes go to the head, reads to any replica. Both name the chain that the client believes
- * to have the keys.
+ * Messages from our client library to a data server. `call` is the id of a request, and the reply repeats it.
+ * It is unique within one run of a client. Writes go to the head, and reads to any replica. Both name the
+ * chain in which the client expects the keys.
  */
 export type ClientMessage =
   | {
@@ -65,7 +65,7 @@ export type ClientMessage =
       readonly command: ChangesCommand
     }
   | { readonly type: 'map-request'; readonly call: number }
-  /** Asks one server for its own status. The reply is the same JSON as at its http listener. */
+  /** Asks one server for its own status. The reply has the same JSON that the server serves over http. */
   | { readonly type: 'status-request'; readonly call: number }
 
 /**

@@ -39,16 +39,17 @@ export interface ClusterOptions {
    */
   readonly sessionTimeoutMs: number
   /**
-   * How many times an operator has recovered the cluster on a new set of coordinators. Servers ignore
-   * coordinators whose number here is lower, because those belong to an abandoned set. Absent means 0.
+   * How many times an operator has recovered the cluster on a new set of coordinators. A server ignores
+   * coordinators that report a lower generation than it knows, because they belong to an abandoned set.
+   * Absent means 0.
    */
   readonly generation?: number
   /** How many times an operator has changed these options. Absent means 0. */
   readonly revision?: number
   /**
-   * Set if this cluster was recovered on new coordinators, on which another cluster had already been created.
-   * It is the id of that other cluster. A chain manager that still runs for that cluster switches to this
-   * one.
+   * The id of another cluster that this one has replaced. That happens if an operator recovers this cluster
+   * on coordinators that already had a cluster. A chain manager that still runs for the replaced cluster
+   * switches to this one.
    */
   readonly replaced?: string
 }
@@ -102,8 +103,8 @@ export interface ServerRegistration {
   /** Port of its Redis listener. Absent or 0: it has none. */
   readonly redisPort?: number
   /**
-   * A second port for Redis clients, on which they read from chains whose head is another server. Absent or 0
-   * if there is none.
+   * A second port for Redis clients. On this port they can read from this server's replicas, even if the
+   * chain's head is another server. Absent or 0 if there is no such port.
    */
   readonly redisReplicaPort?: number
   /** The failure domain. Members of one chain are spread over zones. */
@@ -111,8 +112,9 @@ export interface ServerRegistration {
   /** Identity of the data directory. */
   readonly dataId: string
   /**
-   * For each chain of which this server has been a member, how far the data on its disk goes. If a chain
-   * loses all its members, the manager uses this to restart the chain only from its last serving member.
+   * How far the data on this server's disk goes, for each chain of which it has been a member. If a chain
+   * loses all its members, the manager restarts it only from the member that was serving last, and uses this
+   * field to find that member.
    */
   readonly holds: Readonly<
     Record<
@@ -131,8 +133,8 @@ export interface ServerRegistration {
   >
   /**
    * The newest epoch of each chain that this server has seen, whether or not it was a member. If the
-   * coordinators store an older epoch than this, they must have lost data. If the field is absent, only the
-   * epochs in `holds` are known.
+   * coordinators store an older epoch for a chain, they must have lost data. If the field is absent, the
+   * epochs in `holds` are all that is known.
    */
   readonly seen?: Readonly<Record<ChainId, Epoch>>
   /** Approximate size of each chain in this server's stores. Absent until the server has reported it. */
@@ -142,8 +144,9 @@ export interface ServerRegistration {
   /** The timeout of the server's coordinator session, if known. */
   readonly sessionTimeoutMs?: number
   /**
-   * The session timeout that the server asked the coordinators for, if it took that value from the
-   * cluster-wide option `sessionTimeoutMs`. Absent if the server was started with its own timeout.
+   * The session timeout that the server has requested from the coordinators. It is set only if the server
+   * uses the cluster-wide option `sessionTimeoutMs`, and is absent if the server was started with its own
+   * timeout.
    */
   readonly followedTimeoutMs?: number
   /** Set by a server that is being stopped or emptied by its operator. */
@@ -184,11 +187,11 @@ export interface ReplicaReport {
    */
   readonly suspects: ServerId | null
   /**
-   * This replica's progress in a move of slots (hash ranges of keys) between two chains.
-   * - In the chain that takes the slots, it is set when all moved keys are on the replica's disk. It has the
-   *   epoch and version at which the other chain gave them up.
-   * - In the chain that gives them up, it is set, without a version, when the entry that does so is on the
-   *   replica's disk.
+   * This replica's progress in a move of slots (hash ranges of keys) from one chain to another.
+   * - A replica of the new chain sets it once all moved keys are on its disk. `epoch` and `version` say when
+   *   the old chain gave up the keys.
+   * - A replica of the old chain sets it, without `version`, once its disk has the log entry that gives up
+   *   the keys.
    */
   readonly took?: { readonly move: number; readonly epoch: Epoch; readonly version?: number }
 }

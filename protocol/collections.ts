@@ -12,7 +12,7 @@
  */
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 
-/** The prefix of internal keys. No key of a client begins with it. */
+/** The prefix of the store's internal keys. Keys that clients write never begin with it. */
 const AREA = '\0catenary\0'
 export const RESERVED = asKey(AREA)
 /**
@@ -30,8 +30,8 @@ export const TOMBSTONES = asKey(TOMBSTONE_PREFIX)
  */
 export const asReserved = (name: string): Key => asKey(AREA + name)
 /**
- * The first bytes of a root: the value that is stored under the key of a collection, such as a hash. No plain
- * value of a client begins with them.
+ * The marker bytes at the start of a collection's header (its root), which is stored under the key of a
+ * collection such as a hash. A client's plain value never begins with these bytes.
  */
 const MARK = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
 const NUMBER_BYTES = 7
@@ -117,18 +117,18 @@ const payloadOf = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + numberText(born)
 
 /**
- * Each member of a collection, such as a field of a hash, is stored under its own internal key. This letter
- * follows the prefix from `partsOf` in that key, and tells the collection's type. A type may also store other
- * data under that prefix, with other letters.
+ * A letter for each type of collection. Each member of a collection, such as a field of a hash, is stored
+ * under its own internal key: the prefix from `partsOf`, then this letter, and then a part that identifies
+ * the member. Other letters after that prefix are for other data of the collection.
  */
 export const MEMBERS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
   CollectionType,
   string
 >
 /**
- * The size of the hash of a member's name, which gives its position in the collection. The internal key of a
- * member, such as a field of a hash, ends with a letter from `MEMBERS`, this position, and the member's name.
- * In a list, the letter is followed by the member's number instead.
+ * The size of a member's position in its collection. The position is a hash of the member's name. The
+ * internal key of a member, such as a field of a hash, ends with a letter from `MEMBERS`, the position, and
+ * the name. For a list, the key ends with the letter and the member's number instead.
  */
 export const POSITION_BYTES = 4
 
@@ -141,11 +141,11 @@ export interface Part {
   /** The prefix that this internal key shares with those of all other items of the same collection. */
   readonly siblings: Key
   /**
-   * The type of the collection. Null if this item is not a member, such as a field of a hash, but other data
-   * of the collection.
+   * The type of the collection, if this item is one of its members (such as a field of a hash). Null if the
+   * item holds other data of the collection.
    */
   readonly type: CollectionType | null
-  /** The name of the member, empty in a list. */
+  /** The name of the member. It is empty for the members of a list. */
   readonly member: string
 }
 

@@ -45,9 +45,11 @@ export type Mutation =
 
 /**
  * Commands that clients send to the head (ARCHITECTURE §3.2; CRAQ §4.1). They run against the newest version,
- * dirty or not. `put`, `delete`, `append`, `prepend` and `increment` give `written`, or `unmatched` if
- * `condition` did not hold. `get-and-set` and `transaction` give `read-back`. `open-session` gives `written`,
- * whose version is the session id.
+ * dirty or not. The type of their `WriteResult` is:
+ * - `written` for `put`, `delete`, `append`, `prepend` and `increment`, or `unmatched` if `condition` did not
+ *   hold.
+ * - `read-back` for `get-and-set` and `transaction`.
+ * - `written` for `open-session`. Its version is the session id.
  */
 export type WriteCommand =
   | {
@@ -69,7 +71,7 @@ export type WriteCommand =
       readonly value: Uint8Array | null
       readonly expiry: Expiry
     }
-  /** Sets or clears the expiry of a key. Gives `unmatched` if the key is absent. */
+  /** Sets or clears the expiry of a key. The result has the type `unmatched` if the key is absent. */
   | { readonly type: 'expire'; readonly key: Key; readonly atWallMs: Millis }
   /** Sets the expiry to some time after the write. */
   | { readonly type: 'expire-in'; readonly key: Key; readonly ms: Millis }
@@ -96,9 +98,9 @@ export type WriteCommand =
   | { readonly type: 'settle' }
 
 /**
- * A call of a program, such as a batch of Redis commands. The server interprets `payload`; the chain does
- * not. The program may read and change the declared `keys` and the parts of their collections. Other keys are
- * checked when the program uses them.
+ * A request to run a program, such as a batch of Redis commands. `payload` is the encoded program: the chain
+ * passes it to the server without reading it. The program may read and change the declared `keys`, including
+ * the members of collections under those keys. Access to any other key is checked when the program uses it.
  */
 export interface Call {
   readonly type: 'call'
@@ -129,8 +131,8 @@ export type ReadCommand =
   /** Reads keys of one chain, as an atomic snapshot at one commit point. */
   | { readonly type: 'get'; readonly keys: readonly Key[] }
   /**
-   * Reads keys in byte order that start with `prefix` and are greater than `after`, at most `limit`. One page
-   * is atomic.
+   * Reads at most `limit` keys in byte order. They start with `prefix` and are greater than `after`. Each
+   * such page is read atomically.
    */
   | {
       readonly type: 'scan'
@@ -138,9 +140,9 @@ export type ReadCommand =
       readonly after: Key | null
       readonly limit: number
       /**
-       * The number of the last move of keys to or from this chain that the client knows. If there was a later
-       * move, the scan is refused, because the client would miss keys or see them twice. If absent, the scan
-       * returns the keys that this chain has now.
+       * The id of the last move of keys to or from this chain, as far as the client knows. If there was a
+       * later move, the scan is refused, because the client would miss keys or see them twice. If absent, the
+       * scan returns the keys that this chain has now.
        */
       readonly lastMove?: number
     }
@@ -176,10 +178,13 @@ export interface ChangesCommand {
    * never split.
    */
   readonly limit: number
-  /** How long to wait if nothing has changed. The server has its own bound. */
+  /**
+   * How long the server waits for a change if there is none yet. The server also has its own limit for this
+   * wait.
+   */
   readonly waitMs: Millis
   /**
-   * The number of the last move of keys to or from this chain that the client knows. It is used only if
+   * The id of the last move of keys to or from this chain, as far as the client knows. It is used only if
    * `after` is null.
    */
   readonly lastMove?: number
@@ -261,7 +266,7 @@ export interface Delegation {
   readonly ms: number
   /**
    * How many `recall` messages ("stop caching this key") the replica has sent to this client. If the client
-   * has received as many, this reply also extends its right to cache the other keys from this replica.
+   * has received all of them, this reply also extends its right to cache its other keys from this replica.
    * Otherwise a `recall` was lost, and one of those keys may be stale.
    */
   readonly recalls: number
@@ -305,8 +310,9 @@ export type ReadResult =
        */
       readonly keyCount?: number
       /**
-       * Set if the page is empty although more keys follow. That happens if the replica has skipped many keys
-       * that it still stores, but that now belong to another chain. Pass it as `after` to get the next page.
+       * The last key that the replica has skipped. A replica skips keys that it still stores, but that have
+       * moved to another chain. The field is set if it skipped so many that the page is empty, although more
+       * keys follow. Pass it as `after` to get the next page.
        */
       readonly skippedTo?: Key
     }

@@ -66,9 +66,9 @@ export interface Entry {
    */
   readonly shift?: number
   /**
-   * Set if the entry is part of a move of keys between chains, and not a client's write. It then copies keys
-   * from another chain, or deletes keys that another chain now owns. The list has the version of each write.
-   * Watches do not report such an entry.
+   * Set if the entry belongs to a move of keys between chains, and not to a client's write. The entry then
+   * copies keys from another chain, or deletes keys that another chain now owns. The list holds one version
+   * for each item of `writes`. Watches do not report these entries.
    */
   readonly copied?: readonly Seq[]
 }

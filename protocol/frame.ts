@@ -7,8 +7,8 @@ import type { Versions } from './versions.ts'
 
 export const FRAME_HEADER_BYTES = 4
 /**
- * Up to this size, the buffer for an incomplete payload is allocated at once. A longer buffer grows as the
- * bytes arrive.
+ * If a frame announces a payload of at most this size, the whole buffer is allocated immediately. For a
+ * longer payload, the buffer grows as the bytes arrive.
  */
 const TRUSTED_BYTES = 1024 * 1024
 
@@ -150,7 +150,10 @@ export interface Hello {
    * closes the connection.
    */
   readonly to: string
-  /** Name of the cluster. Nodes of two clusters with the same addresses must not mix. */
+  /**
+   * The name of the sender's cluster. It keeps a node from talking to a node of another cluster that uses the
+   * same address.
+   */
   readonly cluster: string
   /**
    * Whether the sender accepts incoming connections, as a server does. If not, replies to it are sent over
@@ -212,7 +215,7 @@ export function decodeHello(payload: Uint8Array): Hello {
   }
   if (at + 1 < payload.length) throw new FrameError('hello has bytes after its end')
   const newest = payload[4] ?? 0
-  const versions = { oldest: payload[at] ?? newest, newest } // `oldest` is optional
+  const versions = { oldest: payload[at] ?? newest, newest } // a hello may omit `oldest`
   const [from = '', to = '', cluster = ''] = texts
   const auth = (flags & FLAGS.scram) !== 0 ? 'scram' : 'none'
   return { from, to, cluster, listens: (flags & FLAGS.listens) !== 0, auth, versions }

@@ -9,8 +9,8 @@
  */
 export const NUMBER_MAX = Number.MAX_SAFE_INTEGER
 /**
- * Times are milliseconds from 0 to this, with or without a fraction. A key that should expire later expires
- * at this moment, in the year 287396.
+ * The largest time, in milliseconds. Times start at 0 and may have a fraction. A later expiry of a key is
+ * reduced to this time, which is in the year 287396.
  */
 export const MILLIS_MAX = Number.MAX_SAFE_INTEGER
 /** The latest time that a `Date` can hold. A later expiry is reported as this time. */
@@ -22,18 +22,27 @@ export const isMillis = (ms: number): boolean => ms >= 0 && ms <= MILLIS_MAX
 
 /** A key has 1 to this many bytes. */
 export const KEY_BYTES_MAX = 4096
-/** Most bytes of a value, of all values that one transaction writes, and of all that it reads. */
+/**
+ * The size limit of one value. It also limits the total size of the values that one transaction writes, and
+ * the total size of those that it reads.
+ */
 export const VALUE_BYTES_MAX = 8 * 1024 * 1024
 /** Most bytes of all values in one multi-get. The reply must fit into a frame. */
 export const READ_BYTES_MAX = 32 * 1024 * 1024
-/** Most bytes of all keys that one command or transaction names, and of all that it changes. */
+/**
+ * The size limit for all keys together that one command or transaction names. The same limit applies to the
+ * keys that it changes.
+ */
 export const COMMAND_KEY_BYTES_MAX = 4 * 1024 * 1024
 /**
  * Each key of a command counts as at least this many bytes, because even a short key costs memory and time.
  */
 export const COUNTED_KEY_BYTES_MIN = 128
 
-/** Adds up keys as `COMMAND_KEY_BYTES_MAX` counts them. */
+/**
+ * Returns the total size of these keys, to compare with `COMMAND_KEY_BYTES_MAX`. A short key counts as
+ * `COUNTED_KEY_BYTES_MIN` bytes.
+ */
 export function countedKeyBytes(keys: readonly string[]): number {
   let bytes = 0
   for (let i = 0; i < keys.length; i++) bytes += Math.max(keys[i]?.length ?? 0, COUNTED_KEY_BYTES_MIN)
@@ -54,13 +63,14 @@ export const CHAIN_MESSAGES_MAX = 100_000
 /** Most replies to a client in one payload. */
 export const SERVER_MESSAGES_MAX = 262_144
 /**
- * Most items of all lists together in one batch of messages. Normal traffic stays below this, and decoding
- * this many cannot exhaust the memory.
+ * The most list items, such as writes or keys, that one batch of messages may contain in total. Normal
+ * traffic stays below this, and decoding this many cannot exhaust the memory.
  */
 export const PAYLOAD_ITEMS_MAX = 1_048_576
 /**
- * Most items of all lists together in one batch from a client. The limit is low because the server does
- * nothing else while it decodes a batch. The largest allowed command still fits.
+ * The most list items, such as writes or keys, that one batch from a client may contain in total. The limit
+ * is low because the server does nothing else while it decodes a batch. The largest allowed command still
+ * fits.
  */
 export const CLIENT_ITEMS_MAX = 65_536
 /**

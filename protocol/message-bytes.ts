@@ -1,6 +1,6 @@
 /**
- * Approximate sizes of messages, with which senders limit the bytes in flight. Even an empty list item has a
- * size, because receivers also limit the number of items.
+ * Estimates the sizes of messages. Senders use these estimates to limit the bytes in flight. Even an empty
+ * item of a list counts as some bytes, because receivers also limit the number of items.
  */
 
 import type { ServerMessage } from './client-messages.ts'

@@ -40,13 +40,14 @@ export interface ProgramMode {
   /** Whether the answer names the keys that were read and changed. */
   readonly reportsKeys?: boolean
   /**
-   * Whether the commands come from a Redis listener that acts as a proxy for all chains. A script may then
-   * use any key of the chain. Otherwise it may use only keys in the hash slots of the keys that it declares.
+   * Whether the commands come from a Redis listener in proxy mode, which accepts keys of all chains. If so, a
+   * script may use any key of the chain that runs it. Otherwise a script may use only keys that have the same
+   * hash slot as a key that it declares.
    */
   readonly isOfProxy?: boolean
   /**
-   * Whether the requests are independent reads. If so, the replica may stop after the first few, once they
-   * have taken much work or their replies are large.
+   * Whether the requests are independent reads. If so, the replica may answer only the first few of them. It
+   * stops early if they have taken much work, or if their replies are large.
    */
   readonly mayEndEarly?: boolean
 }
@@ -123,8 +124,9 @@ export function readGrants(reader: FieldReader): readonly Grant[] | null {
 }
 
 /**
- * The first byte of the answer to a batch of Redis commands. `messages` (what was published) and `keys` (what
- * was read and changed) are optional prefixes: they come in this order, and one of the other kinds follows.
+ * The first byte of the answer to a batch of Redis commands, which gives the kind of the answer. Two of the
+ * kinds are optional prefixes, in this order: `messages` (what the batch has published) and `keys` (the keys
+ * that it has read and changed). The answer itself follows them, and starts with its own kind.
  */
 const KIND = { changed: 0, replies: 1, refused: 2, reply: 3, messages: 4, keys: 5 } as const
 

@@ -9,9 +9,9 @@ export interface ProtocolTraits {
   /** A description of the protocol in a few words. */
   readonly summary: string
   /**
-   * Which members accept writes. `head` means only the first member that the replicas report, which is a
-   * chain's head, a primary, or Raft's leader. Our clients send writes to that member even if the value is
-   * `any`.
+   * Which members accept writes. `head` means that only one member does: a chain's head, a primary, or Raft's
+   * leader. The replicas report that member as the first one. Our clients send their writes to the first
+   * member even if the value is `any`.
    */
   readonly writers: 'head' | 'any'
   readonly readers: Readers

@@ -59,9 +59,9 @@ export const ITERATIONS_MIN = 4096
 /** Most iterations that a client accepts, so that a fake server cannot keep the client busy. */
 export const ITERATIONS_MAX = 2_000_000
 /**
- * The number of PBKDF2 iterations for passwords that people choose. It is also announced for unknown user
- * names. A client refuses a server that asks for fewer, because a fake server could otherwise guess the
- * password from the client's proof much more cheaply.
+ * The number of PBKDF2 iterations for passwords that people choose. A server also announces this number for
+ * unknown user names. A client refuses a server that asks for fewer iterations. Otherwise a fake server could
+ * ask for very few, and then cheaply guess the password from the client's proof.
  */
 export const ITERATIONS = 100_000
 
@@ -239,7 +239,8 @@ export class ScramServer {
     if (user === null || theirs === '') throw malformed('it does not begin a proof')
     this.#user = user
     const found = users.find(user)
-    // Compute the fake record for every user, so that timing does not reveal whether a name exists.
+    // Compute the fake password record, which only an unknown user needs, for known users too. Then the
+    // timing does not reveal whether a user name exists.
     const madeUp = this.#unknownUsersRecord(user)
     this.#principal = found?.principal ?? null
     this.#found = found ?? madeUp

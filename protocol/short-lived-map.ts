@@ -1,4 +1,7 @@
-/** The fewest insertions between two copies of the map, so that copying costs little per entry. */
+/**
+ * The map is copied to a new `Map` only after at least this many insertions, so that copying costs little per
+ * entry.
+ */
 const INSERTIONS_MIN = 4096
 
 /**

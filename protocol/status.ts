@@ -75,7 +75,7 @@ const replicaStatusSchema = v.object({
   joining: optional(v.nullable(joinerSchema)),
   leaving: optional(flag),
   upstreamDurable: optional(number),
-  /** `lag` is the number of entries that the successor is not known to have. */
+  /** The replica's successor. `lag` is the number of entries that it is not yet known to have. */
   successor: optional(v.nullable(v.object({ server: serverId, lag: number, hopMs: number }))),
   predecessor: optional(v.nullable(v.object({ server: serverId, linked: flag }))),
   /** The predecessor or successor with which replication has stalled, or null. */
@@ -133,8 +133,8 @@ export const dataServerStatusSchema = v.object({
   // The cluster, as this server knows it.
   clusterId: text,
   /**
-   * Set if the coordinators serve another cluster than the one that this server's data belongs to. It is the
-   * id of that other cluster.
+   * The id of the coordinators' cluster, if that is not the cluster to which this server's data belongs.
+   * Otherwise null.
    */
   otherCluster: v.nullable(text),
   cluster: v.nullable(clusterOptionsSchema),

@@ -15,8 +15,8 @@ export interface TransportLimits {
   /** Largest payload. `send` refuses a longer one, and a receiver treats it as a protocol error. */
   readonly frameBytesMax: number
   /**
-   * Most bytes that may be queued for one peer. Above it the link breaks, which limits the memory for a peer
-   * that never reads.
+   * The most bytes that may be queued for one peer. If more are queued, the link is closed. So a peer that
+   * never reads cannot use unlimited memory.
    */
   readonly queueBytesMax: number
 }
@@ -58,9 +58,9 @@ export interface Transport {
   /** Pauses or resumes reading from a peer that has dialled us. Absent if the transport cannot pause. */
   setPaused?(peer: string, isPaused: boolean): void
   /**
-   * Closes the connection from a peer whose payload turned out to be malformed only after `onPayload` had
-   * returned. Unlike the other methods, this one may call the event handlers (`onProtocolError`, `onDown`)
-   * before it returns.
+   * Closes the connection from a peer that has sent a malformed payload. Use it if the error is found after
+   * `onPayload` has returned. Unlike the other methods, this one may call the event handlers
+   * (`onProtocolError`, `onDown`) before it returns.
    */
   refuse?(peer: string, reason: string): void
   /** Sends the queued payloads now, without waiting for the end of the iteration. */
@@ -71,7 +71,10 @@ export interface Transport {
    * server whose id it does not know yet.
    */
   setAddress(peer: string, address: Address | null): void
-  /** Writes what is queued if the peers still read, and closes every link and handle. No event follows. */
+  /**
+   * Sends the queued payloads to the peers that are still reading, and then closes every link and socket. No
+   * event is emitted afterwards.
+   */
   close(): PromiseLike<void>
 }
 
@@ -112,7 +115,7 @@ export interface TransportEvents {
   onProtocolError?(remote: string, reason: string): void
 }
 
-/** @throws {StoreError} `BAD_ARGUMENT`: a name that some transport could not carry. */
+/** @throws {StoreError} `BAD_ARGUMENT` if the name is not valid in every transport. */
 export function checkNodeName(what: 'cluster' | 'node', name: string): void {
   if (isNodeId(name)) return
   throw new StoreError(

@@ -26,8 +26,9 @@ export interface GateOptions {
 
 const REFUSAL_MS = 1000
 /**
- * Most failed logins from one address (in IPv6: one network) that may wait for their delayed reply. Further
- * logins of users from there are refused without a check.
+ * The most failed logins from one address (in IPv6: one network) whose replies may be delayed at the same
+ * time. While this limit is reached, users' logins from that address are refused without checking the
+ * password.
  */
 const WRONG_PER_ADDRESS_MAX = 16
 /** Longest user name that we repeat in the log. */
@@ -38,7 +39,7 @@ interface GateCall {
   readonly hellos: Hellos
   /** The address without a port. */
   readonly address: string
-  /** Called at once with the reason why authentication has failed. The connection is closed later. */
+  /** Called with the reason as soon as authentication has failed. The connection is closed only later. */
   readonly onWrong: (reason: string) => void
 }
 
@@ -98,8 +99,8 @@ export class GateVisit {
   readonly #scram: ScramServer
   #waitsFor: 'first' | 'final' | 'nothing' = 'first'
   /**
-   * Whether the list of users was completely loaded when this user was looked up. If not, a refusal is
-   * reported as temporary.
+   * Whether the list of users was completely loaded when this user was looked up. If not, a refused client is
+   * told that a later login may succeed.
    */
   #wasComplete = false
 

@@ -7,8 +7,9 @@ export interface Holder {
 
 /**
  * Limits the memory that all connections of a listener use together, for incomplete payloads and for output
- * that the peer has not read. Each connection has its own limit, but ten thousand times that limit is more
- * than a machine has. Above `bytesMax`, the connection that uses the most memory is closed.
+ * that the peer has not read. The limit of each single connection is not enough, because ten thousand
+ * connections at that limit would exhaust the machine's memory. When the total exceeds `bytesMax`, the
+ * connection that uses the most memory is closed.
  */
 export class HeldBytes {
   readonly #bytesMax: number

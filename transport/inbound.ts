@@ -105,7 +105,8 @@ export class Inbound {
     const to = isNodeId(hello.from) ? hello.from : ''
     const auth = gate === null ? 'none' : 'scram'
     const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
-    // Send our hello even to a peer that we refuse, so that the peer can log this node's name and versions.
+    // Send our hello (the first frame, with this node's name and protocol versions) even if we then refuse
+    // the peer, so that the peer can log them.
     this.connection.sendHello(own)
     const refusal = events.refusalOf(hello) ?? mismatchOf(hello, own)
     if (refusal !== null) return this.connection.refuse(refusal)

@@ -42,8 +42,8 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
     timeout: options.timeoutMs ?? TIMEOUT_MS,
     maxReconnectAttempts: -1,
     ignoreAuthErrorAbort: true,
-    // The delay is short, so that a broker's restart causes only a short pause. It is random, so that the
-    // nodes do not all reconnect at the same moment.
+    // The delay before reconnecting is short, so that a broker's restart causes only a short pause. It is
+    // random, so that the nodes do not all reconnect at the same moment.
     reconnectDelayHandler: () => 50 + Math.random() * 200,
     pingInterval: 10_000,
     ...authenticatorOf(found),
@@ -79,7 +79,10 @@ function authenticatorOf({ user, password, token, files = {} }: NatsServers): {
   return { authenticator: usernamePasswordAuthenticator(user, password) }
 }
 
-/** Reads the file now, so that a wrong path is reported at once, and again for every connection attempt. */
+/**
+ * Reads a credentials file now, so that a wrong path is reported immediately. The file is read again for
+ * every connection attempt.
+ */
 function reading(path: string, make: (bytes: Uint8Array) => Authenticator): { authenticator: Authenticator } {
   let latest = readSecret(path)
   return {
@@ -105,7 +108,7 @@ function readSecret(path: string): Uint8Array {
 
 const lineOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8').trim()
 
-/** Reads the files as text, so that an unreadable one is reported before anything is dialled. */
+/** Reads the TLS files now, so that an unreadable file is reported before any connection attempt. */
 function tlsOf({ servers, files: { ca, cert, key } = {} }: NatsServers) {
   const text = (path: string) => Buffer.from(readSecret(path)).toString('utf8')
   const hosts = servers.map((server) => server.replace(/:\d+$/, '').replace(/^\[|\]$/g, ''))
@@ -114,8 +117,9 @@ function tlsOf({ servers, files: { ca, cert, key } = {} }: NatsServers) {
     ...(cert === undefined ? {} : { cert: text(cert) }),
     ...(key === undefined ? {} : { key: text(key) }),
     /**
-     * For a broker that is given by IP address, the NATS library passes no host name, and the certificate
-     * would be checked against `localhost`. Check it against the IP addresses instead.
+     * If a broker is given by its IP address, the NATS library passes no host name to TLS. The broker's
+     * certificate would then be checked against the name `localhost`. Check it against the brokers' IP
+     * addresses instead.
      */
     checkServerIdentity: (name: string, certificate: PeerCertificate) => {
       const addresses =

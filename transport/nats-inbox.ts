@@ -4,8 +4,8 @@ import { commonVersion, type Versions } from '../protocol/versions.ts'
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
 /**
- * A sender's stream of messages gets a new id (incarnation) whenever it restarts. This many earlier ids are
- * remembered, so that late messages with them can be dropped.
+ * A sender's stream of messages gets a new id (incarnation) whenever the stream restarts. We remember this
+ * many old ids for each sender, so that we can drop late messages from its old streams.
  */
 const RETIRED_MAX = 8
 /** A sender that has been silent for this long is forgotten. */
@@ -91,8 +91,8 @@ export class NatsInbox {
 
   #meet({ from, incarnation }: Envelope, version: number): Sender {
     checkSender(from)
-    // We may have missed messages that this sender sent before we subscribed. That is not reported as a loss
-    // (`onDown`).
+    // This is the first message that we get from this sender. It may have sent others before we subscribed,
+    // but we do not report those as lost (`onDown`).
     const sender: Sender = {
       incarnation,
       version,

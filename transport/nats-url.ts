@@ -6,12 +6,12 @@ export interface NatsServers {
   readonly user?: string
   readonly password?: string
   readonly token?: string
-  /** Whether to insist on TLS even if no file is given. */
+  /** Whether to require TLS even if no certificate file is given. */
   readonly tls?: boolean
   readonly files?: NatsFiles
 }
 
-/** Options that may follow the `?`, each with the path of a file. */
+/** The options of a NATS URL (after the `?`) whose value is the path of a file. */
 const NATS_FILES = ['ca', 'cert', 'key', 'creds', 'nkey', 'password', 'token'] as const
 type NatsFiles = Partial<Record<(typeof NATS_FILES)[number], string>>
 

@@ -58,8 +58,8 @@ interface Stream {
 
 const drawIncarnation = () => Math.floor(Math.random() * Number.MAX_SAFE_INTEGER)
 /**
- * Throws the error outside the NATS library, which swallows errors of its callbacks. An invariant violation
- * must stop the process.
+ * Throws an error from the event loop, outside any callback of the NATS library. That library swallows the
+ * errors of its callbacks, but an invariant violation must stop the process.
  */
 const rethrow = (error: unknown) =>
   setImmediate(() => {
@@ -89,8 +89,8 @@ class NatsTransport implements Transport {
   #confirming = false
   #connected = true
   /**
-   * Peers whose messages were dropped while no broker was connected. The next attempt to reconnect reports
-   * them as down.
+   * Peers to which we could not send messages, because no broker was connected. They are reported as down at
+   * the next attempt to reconnect.
    */
   #unreachable = new Set<string>()
   #errorReportedMs = Number.NEGATIVE_INFINITY
@@ -151,7 +151,8 @@ class NatsTransport implements Transport {
    */
   #onNobodyListens(message: Msg): void {
     const stream = this.#streamsByIncarnation.get(Number(message.subject.split('.').at(-1)))
-    // Ignore a reply about a stream that has already ended, because its loss has been reported before.
+    // Ignore a "no responders" reply (code 503) if our stream of messages to that peer has already ended. The
+    // loss was reported when the stream ended.
     if (stream === undefined || message.headers?.code !== 503) return
     this.#endStream(stream.peer)
     this.#options.events.onDown(stream.peer, 'nobody listens on its subject')
@@ -159,8 +160,8 @@ class NatsTransport implements Transport {
 
   /**
    * Handles a peer that has no protocol version in common with us. We reply with a `bye` (goodbye) message,
-   * from which the peer learns our versions. A `bye` itself gets no reply, or the two nodes would reply to
-   * each other forever.
+   * from which the peer learns our versions. We never reply to a `bye`, because the two nodes would then
+   * reply to each other forever.
    */
   #onIncompatible({ from, versions, bye }: Envelope): void {
     const reason = mismatchText(this.#versions, from, versions)
@@ -182,7 +183,10 @@ class NatsTransport implements Transport {
     return this.#inbox.versionOf(peer) ?? this.#versions.oldest
   }
 
-  /** Returns the bytes that wait for all peers together, because they share one connection. */
+  /**
+   * Returns the number of bytes that wait to be sent to any peer. There is no count for each peer, because
+   * all peers share one connection to the broker.
+   */
   waitingBytes(): number {
     return this.#queueBytes + this.#unconfirmedBytes
   }
@@ -268,8 +272,8 @@ class NatsTransport implements Transport {
   }
 
   /**
-   * Pings the broker once enough bytes were sent. Its reply confirms that it has read them. So we know how
-   * much output may still be buffered in this process, and can limit it.
+   * Pings the broker once `CONFIRM_BYTES` were sent. The broker's reply confirms that it has read all bytes
+   * before the ping. So we know how much output may still be buffered in this process, and can limit it.
    */
   #confirm(): void {
     const threshold = Math.min(CONFIRM_BYTES, this.#limits.queueBytesMax / 4)

@@ -31,8 +31,8 @@ export interface Credentials {
 export class Prover {
   readonly user: string
   /**
-   * The fewest PBKDF2 iterations that a server may ask for. The cluster's secret is random and needs few. A
-   * password that a person chose can be guessed and needs many.
+   * The fewest PBKDF2 iterations that a server may ask for. Few are enough for the cluster's secret, because
+   * it is random. A password that a person chose needs many, because they slow down guessing.
    */
   readonly iterationsMin: number
   readonly #password: string

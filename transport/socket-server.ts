@@ -9,8 +9,8 @@ interface SocketServerOptions {
   /** Null: no TLS. */
   readonly tls: ListenerTls | null
   /**
-   * Accepts or refuses each connection before anything is read, so that connections in their TLS handshake
-   * count against limits too. Default: all are accepted.
+   * Decides whether to accept a connection. It is called before anything is read, so that connection limits
+   * also cover connections that are still in their TLS handshake. Default: all are accepted.
    */
   readonly admits?: (socket: Socket) => boolean
   /**
@@ -56,8 +56,9 @@ class SocketServer extends Server {
 }
 
 /**
- * The first byte of a TLS handshake, and the TLS alert (RFC 8446 §6) that we send to a client that starts
- * with another byte. Our own clients recognise the alert, and report that the server needs TLS.
+ * `HANDSHAKE` is the first byte of every TLS handshake. `ALERT` is the TLS alert (RFC 8446 §6) that we send
+ * to a client that starts with any other byte. Our own clients recognise the alert, and report that the
+ * server needs TLS.
  */
 const [HANDSHAKE, ALERT] = [0x16, Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70)]
 /** A connection that sends nothing is closed after this long. The handshake has its own timeout. */

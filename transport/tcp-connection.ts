@@ -41,15 +41,16 @@ const FRAME_TIMEOUT_MS = 60_000
  */
 const READ_ITERATION_BYTES = 128 * 1024
 /**
- * We regularly pause reading from a connection, so that others get served. A connection from another server
- * is paused only once it has exceeded both `READ_ITERATION_BYTES` and this much processing time. With the
- * byte limit alone, replication would be too slow under client load, when each pause may last 100 ms.
+ * We regularly pause reading from a connection, so that other connections get served. A connection from
+ * another server is paused less often: only after both `READ_ITERATION_BYTES` and this much processing time.
+ * With the byte limit alone, replication would be too slow, because each pause may last 100 ms under client
+ * load.
  */
 const SERVER_ITERATION_MS = 20
 
 /**
- * The write buffer that all connections share. The kernel nearly always accepts a write at once, so the next
- * write can reuse the buffer.
+ * The write buffer that all connections share. The kernel nearly always accepts a write immediately, so the
+ * next write can reuse the buffer.
  */
 let staging = Buffer.allocUnsafeSlow(2 * STAGING_BYTES_MAX)
 let stagingKept = 0
@@ -164,12 +165,12 @@ export class TcpConnection {
     return this.#hello
   }
 
-  /** Sends the hello at once. It must be the first frame. */
+  /** Sends the hello immediately, without queueing it. The hello must be the connection's first frame. */
   sendHello(hello: Hello): void {
     this.#socket.write(encodeFrame(encodeHello(hello)))
   }
 
-  /** Sends a SCRAM message at once. */
+  /** Sends a login (SCRAM) message immediately, without queueing it. */
   sendProof(text: string): void {
     if (!this.#over) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
@@ -280,7 +281,7 @@ export class TcpConnection {
     return end
   }
 
-  /** Closes at once and loses what is queued. No event follows. */
+  /** Closes the connection immediately, and discards the queued payloads. No event is emitted afterwards. */
   drop(): void {
     this.#finish()
     this.#socket.destroy()
@@ -383,8 +384,8 @@ export class TcpConnection {
   }
 
   /**
-   * Closes the connection after the frames that were already written have been sent. Unlike `refuse`, it
-   * reports no protocol error, because the caller has already done that.
+   * Closes the connection once the frames that were already written have been sent. It differs from `refuse`
+   * only in that it reports no protocol error. The caller has already reported one.
    */
   part(reason: string): void {
     if (this.#over) return

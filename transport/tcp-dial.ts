@@ -299,8 +299,8 @@ class TcpLink {
   }
 
   #accept(connection: TcpConnection): void {
-    // The login is mutual, and only the cluster's own servers have the password records that are needed to
-    // complete it. So after a login, the peer is known to be one of them (`MEMBER`).
+    // The login is mutual: the peer has proved that it has our password's record. Only the cluster's own
+    // servers have such records. So after a login, the peer is known to be one of those servers (`MEMBER`).
     connection.accept(this.#peer, this.#dialler.prover === null ? ANYBODY : MEMBER)
     this.#proof = null
     this.#up = true
@@ -315,8 +315,9 @@ class TcpLink {
   #fail(reason: string): void {
     const stable = this.#up && performance.now() - this.#upSinceMs >= STABLE_MS
     this.#failures = stable ? 0 : this.#failures + 1
-    // If the connection was up, its end does not count as a failed attempt to connect. So the backoff uses
-    // one failure less, and the first reconnection is immediate.
+    // The backoff grows with the number of failed attempts to connect. Losing an established connection
+    // (`#up`) is not such a failure. So subtract one in that case, which makes the first reconnection
+    // immediate.
     this.#dialNotBeforeMs =
       performance.now() + backoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
     this.#reset()

@@ -24,8 +24,9 @@ export interface TcpListenOptions extends TcpOptions {
   /** A frame must be complete this long after its first byte. Default: 60,000. */
   readonly frameTimeoutMs?: number
   /**
-   * Most incoming connections. If authentication is required, the cluster's own processes are not counted.
-   * One user may then have at most half of the connections that the other users leave free. Default: 10,000.
+   * The most incoming connections. If authentication is required, the cluster's own processes are not
+   * counted, and each user has a quota: half of the connections that the other users leave free. Default:
+   * 10,000.
    */
   readonly connectionsMax?: number
   /** Most connections from one address. Default: half of `connectionsMax`. */
@@ -89,9 +90,9 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     this.#asks = gate !== undefined || (certificates ?? null) !== null
     this.#server = createSocketServer({
       tls: secure,
-      // If authentication is required, admit every connection here. Connections that have not logged in yet
-      // have their own limit, and users are counted after their login. So neither can use up the connections
-      // that the cluster's servers need.
+      // If authentication is required, do not apply the connection limit yet. Connections that have not
+      // logged in have their own limit, and a user's connections are counted after the login. So clients
+      // cannot use up the connections that the cluster's servers need.
       admits: (socket) => this.#asks || this.#admits(socket),
       onSocket: (socket) => this.#onConnection(socket),
     })

@@ -2,8 +2,8 @@ import { OPERATORS } from '../protocol/access.ts'
 
 /**
  * Divides a limited resource of a process, such as connections, among users. A user may have half of what the
- * other users leave free, so some always remains for a new user. Operators may use all that is free, and so
- * may every client in a cluster without a secret.
+ * other users leave free, so some always remains for a new user. This quota does not apply to operators, or
+ * to clients of a cluster without authentication: they may use all that is free.
  */
 export class UserShares {
   readonly #max: number

@@ -17,7 +17,10 @@ export interface CoordinatorOptions {
    * instead.
    */
   readonly renewExpired?: boolean
-  /** Logins that are sent on every connection before any request, as by `addAuth`. Default: none. */
+  /**
+   * Logins that are sent on every new connection, before any request. They work like calls of `addAuth`.
+   * Default: none.
+   */
   readonly auth?: readonly Identification[]
   /** ACL for znodes that are created without one. Default: everyone may do everything. */
   readonly acl?: readonly Acl[]
@@ -45,8 +48,9 @@ export interface WatchEvent {
 export type WatchCallback = (event: WatchEvent) => void
 export interface WatchOption {
   /**
-   * A one-shot watch. It is called once, at the next change of what was read, even if the change happens
-   * while the client is disconnected. It is never called if the session expires first.
+   * A one-shot watch: a callback that is called once, at the next change of the data that this read returns.
+   * It is called even if the change happens while the client is disconnected. It is never called if the
+   * session expires first.
    */
   readonly watch?: WatchCallback
 }

@@ -43,8 +43,8 @@ export class AuthList {
   }
 
   /**
-   * Returns the auth requests for the logins that were added while the connection was opening, after
-   * `requests` was called.
+   * Returns the auth requests that this connection has not sent yet. They are for logins that were added
+   * after `requests` was called, while the connection was still opening.
    */
   rest(): readonly RequestOf<'auth'>[] {
     const rest = this.#entries.filter((entry) => !this.#sent.includes(entry))
@@ -52,7 +52,9 @@ export class AuthList {
     return rest.map(({ request }) => request)
   }
 
-  /** Handles the reply to the oldest pending auth request. A refused identity is not sent again. */
+  /**
+   * Handles the reply to the oldest pending auth request. A login that the server refuses is not sent again.
+   */
   onReply(err: number): void {
     const entry = this.#sent.shift()
     if (entry === undefined) return
@@ -69,6 +71,6 @@ export class AuthList {
    * next session.
    */
   failAll(error: CoordinatorError): void {
-    for (const { onFail } of this.#entries) onFail(error) // no effect on a promise that is already settled
+    for (const { onFail } of this.#entries) onFail(error) // no effect on a login that was already answered
   }
 }

@@ -1,7 +1,7 @@
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../protocol/zookeeper/errors.ts'
 
 interface ErrorRow {
-  /** ZooKeeper's name of the error; null if only this client has it. */
+  /** ZooKeeper's name for the error, or null if the error exists only in this client. */
   readonly zk: ZkErrorName | null
   readonly outcome: 'definite' | 'indefinite'
 }
@@ -44,7 +44,7 @@ const COORDINATOR_ERRORS = {
   CONNECTION_LOSS: { zk: 'ConnectionLoss', outcome: 'indefinite' },
   /** `close` was called. If the request was already waiting for its reply, `outcome` is indefinite. */
   CLOSED: { zk: null, outcome: 'definite' },
-  /** Any other code of the server; the message names it. */
+  /** The server has sent an error code that is not in this table. The message names that code. */
   SERVER_ERROR: { zk: null, outcome: 'indefinite' },
 } as const satisfies Record<string, ErrorRow>
 

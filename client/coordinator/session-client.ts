@@ -95,8 +95,8 @@ class SessionClient implements CoordinatorClient {
   }
 
   /**
-   * This method is deliberately not `async`. Promises must settle in the order of the requests, and an
-   * `async` wrapper would delay this one until after those of later requests.
+   * This method is deliberately not `async`. The promises of requests must settle in the order of the
+   * requests. With `async`, this method's promise would settle later than the promises of later requests.
    */
   create(path: string, data: ZnodeData, options: CreateOptions = {}): Promise<string> {
     try {
@@ -157,8 +157,9 @@ class SessionClient implements CoordinatorClient {
   }
 
   /**
-   * Prepares the one-shot watch of a read. If the path already has a persistent watch, the read sets no watch
-   * at the server, because the persistent watch's events can fire this one too.
+   * Prepares the one-shot watch that a read asks for. If the path already has a persistent watch, the read
+   * sets no watch at the server. The client then fires the one-shot watch itself, when the persistent watch
+   * gets an event.
    */
   #watching(path: string, options: WatchOption) {
     checkFields(`reading ${path}`, options, WATCH)
@@ -219,7 +220,8 @@ class SessionClient implements CoordinatorClient {
     const full = this.#serverPath(path)
     const kind = options.recursive ? 'persistentRecursive' : 'persistent'
     const { watches } = this.#session
-    const callback: WatchCallback = (event) => deliver(event) // a set keeps each wrapper, even of one callback
+    // Callbacks are kept in a set. Wrap the function, so that adding it twice creates two separate watches.
+    const callback: WatchCallback = (event) => deliver(event)
     const isCovered = () => watches.isCovered(full, ['persistentRecursive'])
     const atServer = isCovered() ? 'persistentRecursive' : kind
     const answered = watches.begin(kind, full)
@@ -248,8 +250,8 @@ class SessionClient implements CoordinatorClient {
   }
 
   /**
-   * Removes a persistent watch at the server. ZooKeeper 3.8 does not support that, and keeps sending events,
-   * which we ignore.
+   * Removes a persistent watch at the server. Apache ZooKeeper 3.8 cannot remove such a watch. It keeps
+   * sending the watch's events, and we ignore them.
    */
   #forgetWatch(kind: StayingKind, path: string): void {
     if (this.state !== 'connected') return // the server forgets watches with the connection
@@ -262,8 +264,8 @@ class SessionClient implements CoordinatorClient {
           forgotten()
           if (!isCoordinatorError(error)) this.platform.onBug(error)
         })
-    // The other watches of this path got their events through the watch that is being removed. So they must
-    // now be registered at the server themselves.
+    // The other watches of this path are not registered at the server, because they used the events of the
+    // persistent watch that is being removed. So register them now.
     if (watches.isCovered(path, ['persistent']))
       void ask('addWatch', { path, mode: ADD_WATCH_MODES.persistent })
     else this.#session.watchAgain(path)
@@ -395,8 +397,8 @@ function throwFailure(results: readonly MultiResult[], what: string): void {
 }
 
 /**
- * Checks that a version fits into the protocol's signed 32 bits. If truncated, 2^32 - 1 would become -1,
- * which means any version.
+ * Checks that a version fits into the protocol's signed 32 bits. Without this check, 2^32 - 1 would be sent
+ * as -1, which matches any version.
  */
 function int32(version: number): number {
   if ((version | 0) === version) return version

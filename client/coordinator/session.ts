@@ -217,8 +217,8 @@ export class CoordinatorSession {
         password: this.#password,
         readOnly: false,
       },
-      // Send the credentials together with the connect request. A coordinator that has reached its limit of
-      // connections accepts a new one only if it authenticates as a process of the cluster.
+      // Send the credentials together with the connect request. A coordinator that has reached its connection
+      // limit accepts a new connection only from a client that logs in as one of the cluster's own processes.
       introduction: () => this.#auths.requests().map((request) => encodeRequest(XIDS.auth, request)),
       events: {
         onOpen: (response) => this.#onOpen(response),
@@ -264,7 +264,8 @@ export class CoordinatorSession {
 
   // Rule: watches-lost-on-the-way
   #setWatches(portion: WatchPortion): void {
-    // Use `setWatches` unless there are persistent watches. ZooKeeper has `setWatches2` only since 3.6.
+    // Prefer the older request `setWatches`. Only persistent watches need `setWatches2`, which ZooKeeper
+    // supports only since version 3.6.
     const stays = portion.persistent.length + portion.persistentRecursive.length > 0
     const type = stays ? 'setWatches2' : 'setWatches'
     const request = { type, relativeZxid: this.#lastZxid, ...portion } as const
@@ -272,8 +273,8 @@ export class CoordinatorSession {
   }
 
   /**
-   * Registers this path's watches at the server. Until now they got their events through a persistent watch
-   * on the same path, which has been removed. The server then reports the changes that they have missed.
+   * Registers this path's watches at the server, which then reports the changes that they have missed. They
+   * were not registered before, because they used the events of a persistent watch that has now been removed.
    */
   watchAgain(path: string): void {
     const portion = this.#isOpen ? this.watches.portionOf(path) : null
@@ -347,8 +348,8 @@ export class CoordinatorSession {
       // time to reach another one before the session expires.
       connection.close(`silent for ${Math.round(nowMs - connection.receivedAtMs)} ms`)
     } else if (nowMs - connection.sentAtMs >= this.#timeoutMs / 4) {
-      // Ping after a quarter of the session timeout without sending. This check runs every twelfth of the
-      // timeout, so pings are at most 1/4 + 1/12 = 1/3 of it apart.
+      // Send a ping if nothing was sent for a quarter of the session timeout. This check runs 12 times per
+      // timeout, so pings are at most 1/4 + 1/12 = 1/3 of the timeout apart.
       connection.send(encodeRequest(XIDS.ping, { type: 'ping' }))
     }
   }

@@ -3,8 +3,8 @@ import type { WatcherEvent } from '../../protocol/zookeeper/records.ts'
 import type { WatchCallback, WatchEvent } from './api.ts'
 
 /**
- * Kinds of one-shot watches. An `exist` watch is on a missing znode; the server treats it differently when
- * watches are restored.
+ * Kinds of one-shot watches. An `exist` watch waits for a missing znode to be created. It is a separate kind
+ * because the server treats it differently when a client registers its watches again after reconnecting.
  */
 export type WatchKind = 'data' | 'exist' | 'child'
 /**
@@ -15,8 +15,8 @@ type Table = Map<string, Set<WatchCallback>>
 
 const KINDS = ['data', 'exist', 'child', 'persistent', 'persistentRecursive'] as const
 /**
- * The watched paths, by kind of watch, that one request registers again at a server. The request is
- * `setWatches2` if there are persistent watches, and otherwise `setWatches`.
+ * The paths to watch, grouped by kind of watch. One request registers them again at a server: `setWatches2`
+ * if there are persistent watches, and otherwise `setWatches`.
  */
 export type WatchPortion = Record<WatchKind | StayingKind, string[]>
 
@@ -124,8 +124,8 @@ export class WatchTable {
   /**
    * Calls the callbacks that watch the path `at` for this type of event.
    *
-   * @param staying - whether to call persistent watches too. False if they get the event in another way:
-   * under a recursive watch, `fire` derives `children-changed` from each creation or deletion.
+   * @param staying - whether to call the callbacks of persistent watches too, or only those of one-shot
+   * watches. It is false if the persistent watches get this event in another way (see `fire`).
    */
   #tell(type: WatchEvent['type'], at: string, staying: boolean): void {
     const callbacks = new Set<WatchCallback>()
@@ -157,7 +157,8 @@ export class WatchTable {
    * connection.
    */
   portions(bytesMax: number): WatchPortion[] {
-    const portions: WatchPortion[] = [] // persistent watches go last: ZooKeeper keeps a path's last watch
+    // Send the persistent watches last, because ZooKeeper keeps only the last watch that is set on a path.
+    const portions: WatchPortion[] = []
     let bytes = Number.POSITIVE_INFINITY
     for (const kind of KINDS) {
       for (const path of this.#tables[kind].keys()) {

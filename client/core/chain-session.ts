@@ -28,8 +28,8 @@ export class ChainSession<Request> {
   /** The pending request that opens the session, or null. */
   opening: Request | null = null
   /**
-   * Writes that cannot get a request number yet, oldest first. Either the session is not open, or it has used
-   * `#windowMax` numbers since its oldest unanswered write.
+   * Writes that wait for a request number, oldest first. They wait while the session is not open, or while it
+   * has no free number. It may use only `#windowMax` numbers above that of its oldest unanswered write.
    */
   readonly queue: Request[] = []
   readonly #windowMax: number
@@ -59,8 +59,8 @@ export class ChainSession<Request> {
 
   /**
    * Whether this unanswered write will soon block all new writes. A session may use only `#windowMax` request
-   * numbers above its lowest unanswered one. This is true if over half of them are used, and many later
-   * writes have already been answered.
+   * numbers above its lowest unanswered one. The method returns true if over half of these numbers are used,
+   * and many later writes have already been answered.
    */
   isHeldUpBy(requestNumber: RequestNumber): boolean {
     return this.#next - requestNumber > this.#windowMax / 2 && this.#answered.size > this.#windowMax / 4
@@ -71,8 +71,8 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Returns the session id and request number by which the head recognises a repeated write. A retry has the
-   * same request number, but may have a newer `answeredBelow`.
+   * Returns the identity of a write: the session id and request number by which the head recognises a retry.
+   * A retry has the same request number, but may have a newer `answeredBelow`.
    */
   identity(
     session: SessionId,
@@ -89,7 +89,7 @@ export class ChainSession<Request> {
    * sent again.
    */
   retire(session: SessionId, requestNumber: RequestNumber): void {
-    if (session !== this.id) return // that session has expired
+    if (session !== this.id) return // the write belongs to an earlier session, which has expired
     if (requestNumber === this.#answeredBelow) this.#answeredBelow++
     else this.#answered.add(requestNumber)
     while (this.#answered.delete(this.#answeredBelow)) this.#answeredBelow++
@@ -112,9 +112,9 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Forgets the newest uncommitted seq that the client has seen, after a read has timed out. A replica delays
-   * an eventual or bounded read until it has reached that seq. But an uncommitted entry is lost if its head
-   * fails (PROTOCOL, trap 19), and then it could be a long time until any replica reaches the seq.
+   * Forgets the newest uncommitted seq that the client has seen. It is called after a read has timed out. The
+   * reason: a replica delays an eventual or bounded read until its log has reached that seq. But the
+   * uncommitted entry is lost if the head fails (PROTOCOL, trap 19). Then reads could wait for a long time.
    */
   forgetUncommitted(): void {
     this.#seenUncommitted = NO_SEQ

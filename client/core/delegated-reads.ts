@@ -63,8 +63,8 @@ export function cachedAnswer(
 }
 
 /**
- * A cache hit renews the key's delegation (the lease to cache it) if less than this time is left. Without
- * hits, delegations expire.
+ * A cache hit renews the key's delegation (the lease to cache it) if the delegation has less than this time
+ * left. A delegation without cache hits is not renewed, and expires.
  */
 const REFRESH_BELOW_MS = 600
 const REFRESH_AGAIN_MS = 200
@@ -76,7 +76,8 @@ const REFRESH_AGAIN_MS = 200
 function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Millis, out: ClientOutbox): void {
   const { server, chain } = time
   if (time.refresh !== null && nowMs - time.refresh.sentAtMs < REFRESH_AGAIN_MS) return
-  if (state.delegations.get(nameOf(server, chain)) !== time) return // replaced, and so no longer renewable
+  // Delegations cannot be renewed once newer ones from the same replica have replaced them.
+  if (state.delegations.get(nameOf(server, chain)) !== time) return
   const call = state.nextCall++
   time.refresh = { call, sentAtMs: nowMs }
   const command = { type: 'get', keys: [key] } as const
@@ -110,8 +111,9 @@ export function keepDelegated(
   const key = keyToDelegate(operation)
   if (result.type !== 'values' || result.delegation === undefined) return
   if (state.cache === null || key === null || chain === null) return
-  // A delegation (the lease to cache the key) counts from when the read was sent. We know that time only for
-  // the latest attempt. So if this reply is to an earlier attempt, the delegation is given back.
+  // A delegation (the lease to cache the key) starts at the time when the read was sent. If the read was
+  // retried, we know the send time only of its latest attempt. So a delegation in the reply to an earlier
+  // attempt is given back.
   const time = call === request.call ? prolong(state, { server: from, chain }, { sentAtMs, result }) : null
   if (time === null) return out.send(from, { type: 'returned', call, chain, key })
   const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - DRIFT_BOUND)
@@ -120,15 +122,13 @@ export function keepDelegated(
 }
 
 /**
- * Handles a new delegation (a lease to cache a key), and extends all older ones from the same replica to its
- * expiry. There are two exceptions, in which a write of a cached key may have committed without our
- * knowledge:
+ * Handles a new delegation (a lease to cache a key). All older delegations from the same replica are
+ * extended, so that they expire together with the new one. They are not extended if a write of a cached key
+ * may have committed without our knowledge. That is possible in two cases:
  * - The older delegations have already expired.
  * - A `recall`, with which the replica takes a delegation back, was lost.
  *
- * Then the new delegation gets its own `DelegationTime`.
- *
- * @returns the expiry, or null if the answer has no delegation or came too late.
+ * @returns the expiry of the new delegation, or null if the answer has no delegation or came too late.
  */
 function prolong(
   state: ClientState,

@@ -59,9 +59,9 @@ export interface WriteOperation extends OperationBase {
   readonly destination: Destination
   readonly command: WriteCommand
   /**
-   * The numbers of the lanes (queues of ordered writes) that this write joins. It is applied after all
-   * earlier writes of these lanes. By default each hash slot of its keys is a lane. Lanes that a caller
-   * defines itself have numbers from `SLOT_COUNT` up.
+   * The lanes of this write, by number. A lane is a queue of writes that are applied in order, so this write
+   * is applied after all earlier writes in its lanes. By default, the lanes are the hash slots of its keys. A
+   * caller may define other lanes, with numbers from `SLOT_COUNT` up.
    */
   readonly lanes?: readonly number[]
 }
@@ -73,7 +73,7 @@ interface StatusOperation extends OperationBase {
 
 export type Operation = ReadOperation | WriteOperation | StatusOperation
 
-/** Everything that can happen to the client. Times are of a monotonic clock. */
+/** All events that the client's state machine handles. Their times come from a monotonic clock. */
 export type ClientEvent =
   /** The client starts, and requests its first cluster map. */
   | { readonly type: 'start'; readonly nowMs: Millis }
@@ -111,8 +111,8 @@ export interface ClientOutbox {
   /** Sets the address at which a server is dialled from now on. Null means that the server is gone. */
   setAddress(server: ServerId, address: Address | null): void
   /**
-   * Closes the connection to a bootstrap address, one of those given to `connect`. That server has sent the
-   * cluster map, so from now on we reach all servers by their ids.
+   * Closes the connection to a bootstrap address (an address given to `connect`). The connection is no longer
+   * needed once the cluster map has arrived, because the client then reaches all servers by their ids.
    */
   release(bootstrapPeer: string): void
   /** Ends an operation. Each operation gets exactly one `complete` or `fail`. */

@@ -24,8 +24,8 @@ export class Lanes<Write> {
    */
   readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
   /**
-   * The newest write of each lane (queue of ordered writes) that the caller has chosen instead of a slot.
-   * Empty lanes have no entry.
+   * The newest write in each lane (queue of ordered writes) that a caller has defined. The default lanes, one
+   * per hash slot, are in `#lastOfSlot`. Empty lanes have no entry.
    */
   readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
 

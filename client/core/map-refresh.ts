@@ -17,9 +17,9 @@ export function wantMap(state: ClientState, out: ClientOutbox): void {
 }
 
 /**
- * How long an idle client waits for a cluster map before it asks the next server. An attempt to connect to a
- * dead server fails within this time. If the attempts overlapped, one would always be pending, and the
- * process could never exit.
+ * How long an idle client waits for a cluster map before it asks the next server. This is longer than a
+ * failed attempt to connect takes. With a shorter wait, some attempt would always be pending, and would keep
+ * the process from exiting.
  */
 const IDLE_TRY_MS = 3_000
 
@@ -58,8 +58,8 @@ function giveUpRefresh(state: ClientState): void {
 
 /**
  * Chooses the next server to ask for a cluster map. Servers that have not failed recently come first. If they
- * do not answer, the bootstrap addresses (those given to `connect`) are tried too, because a new server may
- * listen there by now.
+ * do not answer, the addresses that were given to `connect` are tried too, because a new server may listen at
+ * one of them by now.
  */
 function choosePeer(state: ClientState): string | null {
   const { routing, health, bootstrap } = state
@@ -94,8 +94,8 @@ export function mapArrived(state: ClientState, out: ClientOutbox): void {
   state.refresh = null
   state.mapAtMs = nowMs
   state.mapFailures = 0
-  // Remember which server will send us updates of the map. A bootstrap address (one given to `connect`) does
-  // not count, because its connection is closed below.
+  // Remember the server that sent this map, because it will also send us updates. If we reached it through an
+  // address given to `connect`, remember no server, because that connection is closed below.
   state.mapFrom = state.routing.servers.find((server) => server === refresh?.peer) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
   // A server that has just started may send a map without chains. In that case, ask again.

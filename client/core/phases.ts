@@ -32,7 +32,7 @@ type PhaseEvent =
   | 'lost'
   /** A cluster map has arrived with a newer configuration of the request's chain. */
   | 'newer-map'
-  /** The request's timeout for this phase has expired. */
+  /** The time that the request may wait in its current phase is over. */
   | 'woken'
 
 type Next =

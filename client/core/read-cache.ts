@@ -41,8 +41,8 @@ export interface CachedRead {
 }
 
 /**
- * A cached key is read from a replica again after this long, however often it is used. The user may have lost
- * permission to read it, and only a replica can check that.
+ * A cached key is read from a replica again after this long, even if it is used all the time. The reason is
+ * that the user may have lost the permission to read the key, and only a replica can check that.
  */
 const KEPT_MS_MAX = 5_000
 /** Size of an entry without its key and value. */

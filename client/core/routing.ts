@@ -28,8 +28,9 @@ type SetAddress = (server: ServerId, address: Address | null) => void
 const EXPLORE = 1 / 64
 
 /**
- * A client with this many requests in flight reads from one replica for `STAY_MS`, and then from the next. If
- * it split each batch over all replicas, each replica would wake up for only a few reads.
+ * With at least this many requests in flight, a client sends all reads to one replica for `STAY_MS`, and then
+ * moves on to the next replica. The alternative, changing the replica for each read, would wake up every
+ * replica for only a few reads.
  */
 const STAY_OUTSTANDING_MIN = 16
 const STAY_MS = 20
@@ -92,8 +93,8 @@ export class Routing {
   }
 
   /**
-   * Returns the number of the last move of slots (groups of keys) to or from this chain. A scan sends it, so
-   * that the chain can refuse the scan if keys have moved since.
+   * Returns the id of the last move of keys to or from this chain. A scan sends this id with its requests, so
+   * that the chain can refuse the scan if keys have moved again since.
    */
   lastMoveOf(chain: ChainId): number {
     const route = this.#chains.get(chain)
@@ -163,8 +164,8 @@ export class Routing {
 
   #routeOf(config: ChainConfig): ChainRoute {
     const servers = config.members.filter((member) => member.serving && !member.leaving).map((m) => m.server)
-    // A member that is about to be removed from the chain stops answering reads. Use it only if no other
-    // member is serving.
+    // A member that is about to be removed from the chain (`leaving`) stops answering reads. So send reads to
+    // it only if no other member is serving.
     const serving =
       servers.length > 0 ? servers : config.members.filter((m) => m.serving).map((m) => m.server)
     const spread = this.#whoReads(serving)

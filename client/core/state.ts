@@ -51,7 +51,10 @@ export interface Request {
   /** Number of immediate retries since the last backoff. */
   hops: number
   backoffs: number
-  /** For a watch: the servers that no longer have the changes at its position. */
+  /**
+   * Used by the requests of a watch: the servers that have already discarded the changes that the request
+   * asks for.
+   */
   lostAt: readonly string[]
   session: ChainSession<Request> | null
   sessionId: SessionId | null
@@ -110,8 +113,8 @@ export interface ClientState {
   /** The read cache, or null if caching is off. */
   readonly cache: ReadCache | null
   /**
-   * When the delegations (leases on cached keys) from each replica expire. The map's key is the replica's
-   * server and chain.
+   * The expiry time of the delegations (leases on cached keys) that each replica has granted. A replica is
+   * looked up by the names of its server and its chain.
    */
   readonly delegations: Map<string, DelegationTime>
   /**

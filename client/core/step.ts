@@ -144,14 +144,16 @@ function onResult(
   out: ClientOutbox,
 ): void {
   const request = state.calls.get(call)
-  // No request waits for this reply. Either it answers an internal read that renews the cache's leases, which
-  // `onRefreshed` handles. Or it is late: its request has timed out, or another attempt was answered first.
+  // No request waits for this reply. There are two possible reasons:
+  // - It answers an internal read that renews the leases on cached keys. `onRefreshed` handles that.
+  // - It is late: its request has timed out, or another attempt was answered first.
   if (request === undefined) return onRefreshed(state, from, call, result)
   const { operation } = request
   const kind = READ_RESULTS.has(result.type) ? 'read' : result.type === 'status' ? 'status' : 'write'
   // Ignore a reply of the wrong kind.
   if (operation.type !== kind || (request.opens !== null && result.type !== 'written')) return
-  // Do not measure the latency of a `changes` request: the replica waits for a change on purpose.
+  // Do not measure the latency of a watch's `changes` request, because the replica holds that request until a
+  // key changes.
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
   if (timed) state.health.answered(from, state.nowMs - request.sentAtMs)
   else state.health.heard(from)
@@ -210,8 +212,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   state.calls.delete(call)
   if (!isDefinite) request.inDoubt = true
   if (call !== request.call) {
-    // The failure is for an earlier attempt, not for the latest one. Only remove that attempt from the
-    // unanswered ones. The latest attempt, or the backoff, continues.
+    // This failure belongs to an earlier attempt of the request. Just remove that attempt from the list of
+    // unanswered attempts. The request keeps waiting for its latest attempt, or for its backoff to end.
     const others = request.unanswered?.filter((other) => other !== call) ?? []
     request.unanswered = others.length > 0 ? others : null
     return
@@ -228,8 +230,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
       return wait(state, request, { refresh: false }, out)
     case 'after-earlier':
       // The head has refused this write because an earlier write had not arrived. Normally this write now
-      // waits until the earlier writes are resent. But if they have all been resent since, or have finished,
-      // that wait would never end. Then resend this write at once.
+      // waits until the earlier writes are resent. But they may all have finished, or have been resent
+      // already after this write was sent. Then the wait would never end, so resend this write immediately.
       return allBefore(request, (earlier) => earlier.call > call)
         ? dispatch(state, request, out)
         : hold(state, request)
@@ -242,8 +244,8 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
 }
 
 /**
- * Handles a reply from a server of another cluster, which has taken over the address of one of ours. The
- * request is retried elsewhere, and fails only if all known servers have replied like this.
+ * Handles a reply from a server that belongs to another cluster, but listens at an address of our cluster.
+ * The request is retried at another server. It fails only if all known servers belong to another cluster.
  */
 function onOtherCluster(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
   if (state.routing.servers.every((server) => state.inOtherCluster.has(server)))
@@ -267,9 +269,9 @@ function onSessionExpired(state: ClientState, request: Request, out: ClientOutbo
 }
 
 /**
- * Handles a replica's reply that it no longer has the changes that a watch asks for. The request fails only
- * after every replica was tried, because replicas keep different amounts of history. One that joined by a
- * snapshot keeps the least.
+ * Handles a replica's reply that it has discarded the changes that a watch asks for. The request fails only
+ * after every replica was tried, because replicas keep different amounts of history. A replica that joined
+ * the chain by copying a snapshot keeps the least.
  */
 function onPositionLost(state: ClientState, request: Request, failure: Failure, out: ClientOutbox): void {
   const { chain, server } = request

@@ -67,9 +67,9 @@ function findChain(
   }
   const apart = request.lastFailure?.code === 'WRONG_CHAIN' ? keysApart(state, operation) : null
   const isMoved = chain !== request.chain || apart !== null
-  // The key may have moved to another chain while an earlier attempt is unanswered. The new chain does not
-  // know that attempt, so it could apply the write a second time. So first ask the old chain what became of
-  // it, with a `settle` command.
+  // The key may have moved to another chain while an earlier attempt of this write is unanswered. The new
+  // chain does not know that attempt, so it could apply the write a second time. So first send a `settle`
+  // command, which asks the old chain whether it has applied the write.
   // Rule: retry-elsewhere
   request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
@@ -153,10 +153,11 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
     request.requestNumber = session.takeNumber()
   }
   if (request.requestNumber !== null && !request.settles) {
-    // The write needs a new request number in two cases:
-    // - A write that must precede it has lost its own number, and must get the lower one.
-    // - It has waited so long, for example while its key moved to another chain, that it would soon block all
-    //   new writes. A session may use only a limited range of numbers above its lowest unanswered one.
+    // A session numbers its writes, and this write needs a new number in two cases:
+    // - An earlier write that must be applied first needs a new number too. This write's number must be
+    //   higher than that one.
+    // - This write has waited so long that it would soon block all new writes. A session may use only a
+    //   limited range of numbers above its lowest unanswered one.
     if (!allBefore(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)) {
       if (!mayHaveHappened(request)) {
         dropIdentity(state, request)
@@ -186,9 +187,9 @@ export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
 }
 
 /**
- * Whether a write must still get a request number, by which the head recognises a retry. A transaction that
- * only reads is safe to repeat without one. It still gets one if the user may open a session, because the
- * number also orders it after earlier writes.
+ * Whether a write still needs a request number, by which the head recognises a retry. A read-only transaction
+ * is safe to retry without a number. But it gets one if the user may open a session, because the number also
+ * orders the transaction after earlier writes.
  */
 const needsNumber = (state: ClientState, request: Request, session: ChainSession<Request>): boolean =>
   state.exactlyOnce &&
@@ -202,8 +203,8 @@ const onlyReads = ({ operation }: Request): boolean =>
   operation.command.writes.length === 0
 
 /**
- * Sends the internal request that opens this client's session with a chain, which queued writes are waiting
- * for. If that request is already pending, its deadline is extended to `deadlineMs`.
+ * Opens this client's session with a chain, by sending an internal request. The chain's queued writes wait
+ * for that session. If the request is already pending, its deadline is extended to `deadlineMs`.
  */
 function openSession(
   state: ClientState,
@@ -316,9 +317,9 @@ export function endTry(request: Request, { mayBeAnswered }: { readonly mayBeAnsw
 }
 
 /**
- * Starts a write again as if it had never been sent, with a new request number. This is safe because the
- * chain that had its key has answered WRONG_CHAIN: that chain has applied none of the attempts, and has
- * logged that it never will.
+ * Starts a write again as if it had never been sent, with a new request number. It is called when the key has
+ * moved, and its old chain has answered WRONG_CHAIN. The restart is safe: the old chain has applied no
+ * attempt of this write, and has logged that it never will.
  */
 export function beginAnew(state: ClientState, request: Request, out: ClientOutbox): void {
   for (const call of [request.call, ...(request.unanswered ?? [])]) state.calls.delete(call)

@@ -18,8 +18,8 @@ import type { ClientState, Request } from './state.ts'
 export function identityOf(request: Request): RequestIdentity | null {
   const { session, sessionId, requestNumber } = request
   if (session === null || sessionId === null || requestNumber === null) return null
-  // A `settle` command only asks what became of an earlier attempt. It changes no key, so it lists no writes
-  // that must precede it.
+  // A `settle` command only asks whether an earlier attempt of this write was applied. It changes no key, so
+  // it need not be ordered after other writes.
   return session.identity(sessionId, requestNumber, request.settles ? null : numbersBefore(request))
 }
 
@@ -56,9 +56,9 @@ export function allBefore(request: Request, holds: Relation): boolean {
 }
 
 /**
- * Whether both writes are in one session and the earlier write has the lower request number. Only then may
- * the later write ask the head to execute the earlier one first. A session that is at its limit accepts only
- * its lowest number, so a write that waited for a higher number could wait forever.
+ * Whether both writes are in one session, and the earlier write has the lower request number. Only then may
+ * the later write name the earlier one as a write that the head must execute first. Otherwise the two could
+ * deadlock, because a session that has no free numbers accepts only the write with the lowest number.
  */
 export const isNumberedBefore: Relation = (earlier, later) =>
   earlier.session === later.session &&
@@ -66,8 +66,9 @@ export const isNumberedBefore: Relation = (earlier, later) =>
   (earlier.requestNumber ?? Number.POSITIVE_INFINITY) < (later.requestNumber ?? 0)
 
 /**
- * Whether the later write may ask for a request number now without overtaking the earlier write. That is so
- * if the earlier write already has a number in the same session, or is queued for one.
+ * Whether the earlier write will have a lower request number than the later write, if the later write asks
+ * for its number now. That is so if the earlier write already has a number in the same session, or is queued
+ * for one.
  */
 export const getsNumberFirst: Relation = (earlier, { session }) =>
   earlier.session === session &&
@@ -80,8 +81,8 @@ export const getsNumberFirst: Relation = (earlier, { session }) =>
 export const isOnItsWay: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
 
 /**
- * Makes a write wait for an earlier write that must be applied first. It is tried again when that write is
- * sent, loses its request number, or finishes.
+ * Holds a write back, because an earlier write must be applied first. The held write is tried again when the
+ * earlier write is sent, loses its request number, or finishes.
  */
 export function hold(state: ClientState, request: Request): void {
   request.phase = 'held'

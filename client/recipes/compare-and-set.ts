@@ -67,8 +67,8 @@ async function tryWrite(
 }
 
 /**
- * Waits until the coordinator that we are connected to has the newest version of the znode. Without this, the
- * retry loop could read the same stale version many times.
+ * Waits until the coordinator that we are connected to has the newest version of the znode. Without this
+ * wait, the retries of a compare-and-set could read the same stale version many times.
  */
 async function catchUp(client: CoordinatorClient, path: string): Promise<false> {
   await persistently(() => client.sync(path))

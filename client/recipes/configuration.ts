@@ -22,8 +22,9 @@ export type Configuration = ReadonlyMap<string, Uint8Array>
 const READY = 'ready'
 
 /**
- * Writes a configuration with the ready file. Only one writer may do so at a time: a lock's holder, or a
- * leader. Parts that are not named stay.
+ * Writes a configuration as several znodes (its parts), and then creates the znode `ready` to mark it as
+ * complete. Only one writer may do so at a time, such as the holder of a lock. Existing parts that are not in
+ * `parts` are kept.
  *
  * If a writer dies before it finishes, there is no `ready`, so no reader sees half a configuration.
  *
@@ -79,10 +80,10 @@ export async function readWithReady(
 }
 
 /**
- * Reads a configuration if one is ready.
+ * Reads a configuration if it is complete, which the znode `ready` indicates.
  *
- * @param watch - called at the next change of the ready file, whether one is ready now or not.
- * @returns null if none is ready, or a writer began meanwhile.
+ * @param watch - called at the next change of `ready`, whether or not that znode exists now.
+ * @returns null if there is no complete configuration, or if a writer began to change it during the read.
  */
 export async function tryReadWithReady(
   client: CoordinatorClient,
@@ -98,8 +99,9 @@ export async function tryReadWithReady(
   })
   if (stat === null) return null
   const configuration = await readParts(client, path)
-  // A writer deletes `ready` before it changes any part, and our watch on `ready` fires before any reply that
-  // shows such a change. So if `begun` is still false, all parts belong to one configuration.
+  // `begun` is set by our watch on the znode `ready`, which a writer deletes before it changes any part. That
+  // watch fires before any reply that shows a changed part. So if `begun` is still false, all parts belong to
+  // one configuration.
   return begun ? null : configuration
 }
 

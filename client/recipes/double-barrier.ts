@@ -1,12 +1,14 @@
 /**
- * Several processes begin a computation together and end it together (ZooKeeper §2.4, *Double Barrier*),
- * round after round.
+ * A barrier at which several processes begin a computation together and end it together, round after round
+ * (ZooKeeper §2.4, *Double Barrier*).
  *
- * As in the paper, a process wakes up only when necessary. To enter, a process waits for the child `ready`,
- * which the last process to arrive creates. To leave, it waits for one particular child to be deleted. The
- * paper does not say how the next round begins while the last one ends. Here the barrier's dataVersion is the
- * number of the round. One transaction ends a round: it deletes `ready` and raises the version. A process
- * registers for one round.
+ * As in the paper, a process wakes up only when necessary. To enter, a process waits for the child znode
+ * `ready`, which the last process to arrive creates. To leave, it waits for one particular child to be
+ * deleted.
+ *
+ * The paper does not say how to keep one round apart from the next. Here the dataVersion of the barrier's
+ * znode is the number of the round, and each process registers for one particular round. One transaction ends
+ * a round: it deletes `ready` and raises the version.
  */
 
 import type { CoordinatorClient, MultiStep } from '../coordinator/api.ts'

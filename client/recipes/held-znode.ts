@@ -21,10 +21,10 @@ export const inOrder = (names: readonly string[]): string[] =>
 
 export interface HoldOptions extends WaitOptions {
   /**
-   * Normally `HeldZnode.signal` aborts once no coordinator has been reachable for about a session timeout. If
-   * this is true, it aborts only when a coordinator reports that the session has expired. Another client may
-   * hold the lock by then. So use this only if the holder acts solely through requests of this session, which
-   * fail once it has expired. Default: false.
+   * Whether to keep the lock while no coordinator is reachable. Normally `HeldZnode.signal` aborts after
+   * about a session timeout without contact. With this option, it aborts only when a coordinator reports that
+   * the session has expired, and another client may hold the lock by then. So use the option only if all the
+   * holder's actions are requests of this session, because those fail after the expiry. Default: false.
    */
   readonly keepWhileCutOff?: boolean
 }
@@ -35,8 +35,9 @@ export const HOLD: Fields<HoldOptions> = { ...WAIT, keepWhileCutOff: ['boolean']
 export class HeldZnode implements AsyncDisposable {
   readonly path: string
   /**
-   * Fencing token, greater than that of every earlier holder. The protected resource must reject a token
-   * smaller than one it has seen, because no lock can stop a holder that was paused (docs/RECIPES.md).
+   * The fencing token: a number that is greater than the token of every earlier holder. A holder that was
+   * paused may act after it has lost the lock. So the resource that the lock protects must reject a token
+   * that is smaller than one it has already seen (docs/RECIPES.md).
    */
   readonly token: number
   readonly #client: CoordinatorClient
@@ -95,9 +96,9 @@ export class HeldZnode implements AsyncDisposable {
         this.lose(new CoordinatorError('SESSION_EXPIRED', `${this.path} went with its session`))
       if (state === 'closed') this.lose(new CoordinatorError('CLOSED', `${this.path} went with its client`))
       if (state !== 'disconnected' || keepWhileCutOff) return
-      // The session may expire while we are disconnected, so give up the znode before that can happen. Up to
-      // two thirds of the session timeout have passed when the client notices a silent server. Wait for the
-      // remaining third, minus a margin for clock drift.
+      // The session may expire while we are disconnected, so treat the znode as lost before that can happen.
+      // The client needs up to two thirds of the session timeout to notice a silent server. So wait only for
+      // the remaining third, minus a margin for clock drift.
       const leftMs = this.#client.session.timeoutMs * 0.3
       doubt = this.#client.platform.timers.after(leftMs, () =>
         this.lose(

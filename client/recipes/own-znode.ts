@@ -27,8 +27,8 @@ export interface Making<Path extends string | null> {
 }
 
 /**
- * When a recipe, such as acquiring a lock, fails, it deletes its znode. It waits at most this long for that
- * before it throws. The deletion then continues in the background.
+ * A recipe (such as acquiring a lock) that fails deletes its znode before it throws. It waits at most this
+ * long for the deletion, which then continues in the background.
  */
 const TIDY_MS = 250
 
@@ -79,8 +79,9 @@ async function takeBack(
     const own = await persistently(find)
     if (own !== null) await deleteOwn(client, { ...own, isSure: true })
   } catch (error) {
-    // Ignore coordinator errors during this cleanup, so that the caller gets the error that caused the
-    // cleanup. Such an error means that the znode was deleted with its session, or that we may not delete it.
+    // Ignore a `CoordinatorError` here, so that the caller gets the original error, which caused this
+    // cleanup. A `CoordinatorError` here means that the znode was already deleted with its session, or that
+    // we may not delete it.
     if (!isCoordinatorError(error)) throw error
   }
 }

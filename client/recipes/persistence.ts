@@ -35,8 +35,8 @@ export async function persistently<Result>(
     try {
       return await unlessAborted(act(), signal)
     } catch (error) {
-      // Retrying without a pause is no busy loop: the client queues the next request until a coordinator
-      // answers, or until it has tried all of them.
+      // This retry needs no pause, and is still not a busy loop. The client queues the next request until a
+      // coordinator answers, or until it has tried all coordinators.
       if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_MOVED')) throw error
     }
   }
@@ -66,7 +66,7 @@ export async function untilFired(
   { signal, onWakeUp }: WaitOptions = {},
 ): Promise<void> {
   const { promise, resolve, reject } = withResolvers()
-  promise.catch(() => {}) // it may be rejected before it is awaited
+  promise.catch(() => {}) // avoids an unhandled rejection if the promise rejects before the `await`
   const onAbort = () => reject(signal?.reason)
   const stop = client.onState((state) => {
     if (state === 'expired')

@@ -144,9 +144,9 @@ class Claimed implements QueueItem {
   }
 
   /**
-   * Whether this consumer still holds its claim on the item. The claim is an ephemeral znode, so it ends with
-   * the session that created it. In a later session we must not delete that path, because it may be another
-   * consumer's claim by then.
+   * Whether this consumer still holds its claim on the item. The claim is an ephemeral znode, which is
+   * deleted when the session that created it ends. After that we must not delete the claim's path, because
+   * another consumer may have created its own claim there.
    */
   get #isHeld(): boolean {
     return this.#client.session.sessionId === this.#sessionId

@@ -18,12 +18,13 @@ export async function acquireWriteLock(
 }
 
 /**
- * Takes a lock for reading, together with other readers, after every earlier writer. Readers that come after
- * a waiting writer wait for it, so writers do not starve.
+ * Acquires a shared lock for reading. It waits for all earlier writers, even for writers that are still
+ * waiting themselves, so writers do not starve. All readers behind one writer wake up together. That is not a
+ * herd effect, because all of them get the lock.
  *
- * Departs: the paper goes back to line 3, which looks at the old list of line 2 and finds the same writer for
- * ever. Following the correction in its FAQ, we read the list again after each wait. All readers behind one
- * writer wake up together. That is not a herd effect, because all of them get the lock.
+ * Departs: after a wait, the ZooKeeper paper's pseudocode checks its old list of waiters again, and so finds
+ * the same writer for ever. We read the list again after each wait, as the correction in the paper's FAQ
+ * does.
  *
  * @throws as `acquireLock`.
  */

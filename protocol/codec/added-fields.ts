@@ -18,8 +18,9 @@ export interface AddedField<Value> {
    */
   readonly tag: number
   /**
-   * If false, a reader may skip the field without changing the meaning of the message. If true, a reader that
-   * does not know the field refuses the message, so send it only to peers whose protocol version has it.
+   * If false, a reader that does not know the field skips it, so the message must mean the same without it.
+   * If true, such a reader refuses the message. So send a required field only to peers whose protocol version
+   * has that field.
    */
   readonly isRequired: boolean
   write(to: FieldWriter, value: Value): void
@@ -27,7 +28,7 @@ export interface AddedField<Value> {
 }
 
 const MARK = 0xff
-/** The tag's byte has this bit if the field is required. */
+/** This bit is set in a field's tag byte if readers must not skip the field. */
 const REQUIRED = 0x80
 const TAG_MAX = 0x7f
 

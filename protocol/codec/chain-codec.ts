@@ -228,8 +228,8 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
 
 function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): void {
   writeCounts(to, message.attempt, message.commit, message.received)
-  // `echo` returns the send time of an `append`, so that the predecessor can measure the round trip. It is
-  // negative before the first `append` has arrived, and is then left out.
+  // In an `ack`, `echo` repeats the send time of an `append`, so that the predecessor can measure the round
+  // trip. If no `append` has arrived yet, `echo` is negative and is not written.
   to.flag(message.echo >= 0)
   if (message.echo >= 0) to.millis(message.echo)
 }

@@ -22,9 +22,9 @@ import { CodecError, FieldReader, UnreadableError, unknownKind } from './fields.
  */
 export const NO_ORIGIN = 0
 /**
- * Bits of an entry's flag byte. They say how the entry changes the table of client sessions; 0 means no
- * change. The bit `MOVES` in the same byte says that `shift` and `copied` follow, two fields that are needed
- * after keys have moved between chains.
+ * Bits of an entry's flag byte, which say how the entry changes the table of client sessions. 0 means no
+ * change. The same byte has one more bit, `MOVES`. It is set if the entry has the fields `shift` and
+ * `copied`, which are needed only after keys have moved between chains.
  */
 const SESSIONS = { some: 1, opens: 2, expired: 4, owner: 8 } as const
 const MOVES = 16
@@ -119,9 +119,8 @@ export function decodeEntries(bytes: Uint8Array): Entry[] {
 }
 
 /**
- * Decodes the entries in one record of the log on disk, and stops at the first entry that cannot be decoded.
- * Also returns that entry's position. Later entries cannot be found, because the length of the bad one is
- * unknown.
+ * Decodes the entries in one record of the log on disk. If an entry cannot be decoded, this stops and also
+ * returns that entry's position. The entries after it cannot be found, because its length is unknown.
  */
 export function decodeReadable(bytes: Uint8Array): {
   readonly entries: readonly Entry[]
@@ -158,8 +157,8 @@ function readEntry(reader: FieldReader): Entry {
   const origin = readOrigin(reader)
   const changes = readSessionChange(reader)
   const writes = reader.list(readWrite)
-  // Nearly every entry changes no session. Build it directly, because the object spread of the general case
-  // allocates more.
+  // Fast path: most entries change no client session. Build such an entry without the object spread below,
+  // which allocates more memory.
   if (changes === NO_CHANGES) return { epoch, seq, origin, writes, sessions: null }
   return { epoch, seq, origin, writes, ...changes }
 }

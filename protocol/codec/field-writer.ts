@@ -12,7 +12,7 @@ import { isCount, isMillis } from '../limits.ts'
 const CHUNK_BYTES = 64 * 1024
 /** A whole number takes at most this many bytes. */
 const COUNT_BYTES_MAX = 8
-/** Below this length, a loop copies faster than a call of `set`. */
+/** Byte arrays shorter than this are copied in a loop, which is faster for them than `Uint8Array.set`. */
 const SHORT_BYTES = 24
 
 export class FieldWriter {
@@ -92,7 +92,10 @@ export class FieldWriter {
     this.count(Math.abs(n))
   }
 
-  /** Writes a time. Most times are 0 and take one byte. Others may have fractions and take nine. */
+  /**
+   * Writes a time in milliseconds. The most common value, 0, takes one byte. Any other value may have a
+   * fraction, and takes nine bytes.
+   */
   millis(ms: Millis): void {
     this.#makeRoom(9)
     if (ms === 0) {

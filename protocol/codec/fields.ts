@@ -38,14 +38,14 @@ export function unknownKind(what: string, kind: number): never {
 
 /** Keys and names up to this length are read in a faster way. */
 const SHORT_BYTES = 64
-/** Most characters that `String.fromCharCode` gets at once. */
+/** The most characters that are passed to one call of `String.fromCharCode`. */
 const CHARACTERS_MAX = 4096
 const LARGE_BYTES = 64 * 1024
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
 /**
- * For each length, the last name that was decoded. Nearly all messages name the same cluster and the same
- * chain, so their strings can be reused.
+ * The most recently decoded name of each length. Nearly all messages name the same cluster and the same
+ * chain, so these strings can be reused.
  */
 const lastNames: string[] = new Array(SHORT_BYTES).fill('')
 
@@ -60,8 +60,8 @@ export class FieldReader {
   #keyBytesMax = Number.POSITIVE_INFINITY
 
   constructor(payload: Uint8Array) {
-    // Convert a Buffer to a plain Uint8Array: with several array classes, the JavaScript engine makes each
-    // access slower. Values sliced from it then have the same class.
+    // Convert a Buffer to a plain Uint8Array, so that the payload and all slices of it have one class. The
+    // JavaScript engine runs code more slowly if it sees several array classes there.
     this.#bytes =
       payload.constructor === Uint8Array
         ? payload
@@ -175,8 +175,8 @@ export class FieldReader {
   }
 
   /**
-   * Reads a short string that is nearly always the same, such as a chain's name. If it equals the last one of
-   * its length, that string is reused.
+   * Reads a short string that is nearly always the same, such as a chain's name. If it equals the previous
+   * name of the same length, that string is reused, and no new one is allocated.
    */
   name(): string {
     const from = this.#at
@@ -265,8 +265,8 @@ function isAscii(text: string): boolean {
 const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Array.from({ length }, () => 0))
 
 /**
- * Converts a key's bytes to a string with one character per byte. It builds the string in one call, because
- * V8 would copy a concatenated string when it is first used as the key of a Map.
+ * Converts a key's bytes to a string with one character per byte. It builds the string in one call, not by
+ * concatenation. V8 would have to copy a concatenated string when it is first used as the key of a Map.
  */
 function latin1(bytes: Uint8Array, from: number, end: number): string {
   const codes = codesByLength[end - from]
@@ -282,15 +282,18 @@ function longLatin1(bytes: Uint8Array, from: number, end: number): string {
   return text
 }
 
-/** The size of the buffers that small values share. One stored value keeps at most this much memory alive. */
+/**
+ * The size of the buffers into which many small values are copied together. A stored value keeps its whole
+ * buffer from being garbage collected, so the size is small.
+ */
 const SLAB_BYTES = 2048
 let slab = new ArrayBuffer(SLAB_BYTES)
 let slabView = new DataView(slab)
 let slabUsed = 0
 
 /**
- * Copies a small value into a buffer that many values share. Allocating an ArrayBuffer for each value would
- * cost more than the rest of its log entry.
+ * Copies a small value into a buffer that many values share. The alternative, one ArrayBuffer for each value,
+ * would cost more than all the rest of the value's log entry.
  */
 function copySmall(payload: DataView, at: number, length: number): Uint8Array {
   if (slabUsed + length > SLAB_BYTES) {

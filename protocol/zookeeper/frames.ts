@@ -6,9 +6,9 @@ import { intAt, JuteError } from './jute.ts'
  */
 export const PACKET_BYTES_MAX = 0xfffff
 /**
- * The highest value to which the packet size limit (ZooKeeper's `jute.maxbuffer`) may be raised. There is a
- * maximum because a coordinator replicates a write in one message, and buffers whole replies for slow
- * clients.
+ * The highest value to which the packet size limit (ZooKeeper's `jute.maxbuffer`) may be raised. Packets
+ * cannot be arbitrarily large, because a coordinator replicates each write in one message, and buffers whole
+ * replies for slow clients.
  */
 export const PACKET_BYTES_MOST = 16 * 1024 * 1024
 

@@ -94,7 +94,8 @@ export function record<const Fields extends readonly Field[]>(name: string, fiel
 export const vectorOf = <const Item extends FieldType>(item: Item): VectorOf<Item> => ({ vectorOf: item })
 
 const TWO_TO_32 = 0x1_0000_0000
-// A byte order mark is an ordinary character here. Malformed UTF-8 becomes U+FFFD, which no path may hold.
+// This decoder keeps a byte order mark as an ordinary character. It turns malformed UTF-8 into U+FFFD, a
+// character that is not allowed in a znode's path.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const encoder = new TextEncoder()
 
@@ -210,7 +211,7 @@ export class JuteWriter {
   }
 
   bool(value: boolean): void {
-    const at = this.#reserve(1) // must come first, because it may replace the buffer
+    const at = this.#reserve(1) // reserve before writing: this may replace the buffer
     this.#bytes[at] = value ? 1 : 0
   }
 
@@ -285,8 +286,8 @@ let shared = new JuteWriter()
 const KEPT_BYTES_MAX = 64 * 1024
 
 /**
- * Returns a copy of the bytes that `write` writes. `write` must not call `encoded`, because the writer is
- * shared.
+ * Calls `write` with the shared writer, and returns a copy of the written bytes. `write` must not call this
+ * function again, because there is only one shared writer.
  */
 export function encoded(write: (writer: JuteWriter) => void): Uint8Array {
   if (shared.length > KEPT_BYTES_MAX) shared = new JuteWriter()

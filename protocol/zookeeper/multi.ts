@@ -106,8 +106,8 @@ function opsField<Table extends MultiTable>(table: Table): CustomField<readonly 
 
 /**
  * Encodes and decodes the results of a `multi` transaction. Several operations may share a result code:
- * `create2`, `createContainer` and `createTTL` all reply with 15. Such a result is decoded as the operation
- * whose request has that code, here `create2`.
+ * `create2`, `createContainer` and `createTTL` all reply with 15. A result with code 15 is always decoded as
+ * `create2`, because 15 is also the request code of `create2`.
  */
 function resultsField<Table extends MultiTable>(
   table: Table,

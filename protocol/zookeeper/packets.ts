@@ -11,8 +11,8 @@ import type { ConnectRequest, ConnectResponse, ReplyHeader, WatcherEvent } from 
 import { CONNECT_REQUEST, CONNECT_RESPONSE, REPLY_HEADER, REQUEST_HEADER, WATCHER_EVENT } from './records.ts'
 
 /**
- * A decoded request of a ZooKeeper client. Every packet of a connection is one, except the first, which opens
- * the session.
+ * A decoded request of a ZooKeeper client. The first packet of a connection opens the session, and all later
+ * packets are such requests.
  */
 type DecodedRequest =
   | { readonly type: 'request'; readonly xid: number; readonly request: Request }
