@@ -7,8 +7,8 @@ import { OtherCluster } from './other-cluster.ts'
 export type FaultTarget = ReturnType<typeof faultTargetOf>
 
 /**
- * The cluster as the nemesis (the fault injector) sees it: its state, and the actions on it other than faults
- * of single processes, disks and links.
+ * The interface through which the fault injector (nemesis) inspects and acts on the cluster. Faults of single
+ * processes, disks and links are injected directly, not through it.
  */
 export function faultTargetOf(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
@@ -65,8 +65,8 @@ export function faultTargetOf(cluster: SimCluster) {
     override: (chain: string) => override(cluster, chain),
     copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
     /**
-     * With `true`, the data servers reach a different cluster's coordinator at our coordinators' addresses.
-     * With `false`, they reach ours again.
+     * With `true`, data servers that dial our coordinators' addresses reach the coordinator of a different
+     * cluster. With `false`, they reach our coordinators again.
      */
     giveAddressesAway: (away: boolean): void => {
       if (!away) return other?.giveAddressesBack()
@@ -89,8 +89,8 @@ function ordersOf(cluster: SimCluster) {
   let wanted = cluster.shape.replicationFactor
   return {
     /**
-     * Drains a server: removes it from its chains. Every second drain starts at once, without waiting for a
-     * replacement.
+     * Drains a server: removes it from its chains. Drains alternate between removing the server immediately
+     * and waiting for a replacement first.
      */
     drain: (name: string) => cluster.operator.drain(name, drains++ % 2 === 0 ? 'at-once' : 'once-replaced'),
     undrain: (name: string) => cluster.operator.undrain(name),
@@ -146,8 +146,8 @@ function newestRemembered({ servers }: SimCluster, chain: string): ChainConfig |
 }
 
 /**
- * Forces a dead chain to start again with the data of one running server: the one whose data is newest. Like
- * the real manager, it refuses while a member of the chain is alive.
+ * Forces a dead chain to restart from the running server that has the newest data. As with the real manager,
+ * this is refused while a member of the chain is alive.
  */
 function override(cluster: SimCluster, chain: string): boolean {
   const config = cluster.observer.tree.config(chain)

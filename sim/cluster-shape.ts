@@ -36,8 +36,8 @@ export interface ClusterShape {
    */
   readonly cachingClients: number
   /**
-   * Whether caching clients have the cluster's secret, so that servers trust them. An untrusted client that
-   * misses an invalidation may not cache for a while, which would hide bugs in caching.
+   * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
+   * misses an invalidation, servers forbid it to cache for a while. That would hide bugs in caching.
    */
   readonly trustedCaches: boolean
   /**
@@ -58,10 +58,11 @@ export interface ClusterShape {
    * objects.
    */
   readonly codec: boolean
-  /** A coordinator takes a snapshot after this many entries. */
+  /** A coordinator takes a Raft snapshot each time that its log has grown by this many entries. */
   readonly snapshotEntries: number
   /**
-   * A replica keeps this many bytes of committed entries for replicas that lag. More means fewer snapshots.
+   * A replica keeps this many bytes of committed entries, to resend them to replicas that lag. With a higher
+   * limit, a lagging replica needs a snapshot less often.
    */
   readonly retainedBytesMax: number
   /**

@@ -54,8 +54,8 @@ const LINGER_MS = 300
  */
 const QUORUM_BATCH_MS = 500
 /**
- * A limit on the write results that a client session may hold. It is so low that pipelined writes reach it,
- * and the head answers OVERLOADED.
+ * A limit on the results of earlier writes that the head remembers for one client session. It is so low that
+ * pipelined writes reach it, and the head answers OVERLOADED.
  */
 const SESSION_RESULTS_FEW = 16
 
@@ -71,8 +71,8 @@ interface SimClusterOptions {
    */
   readonly leasesHold?: boolean
   /**
-   * If false, keys may move between chains. Weak reads of one key may then return log positions of different
-   * chains, which cannot be compared. Default: true.
+   * If false, keys may move between chains. Two weak reads of one key may then return log positions of
+   * different chains, and such positions cannot be compared. Default: true.
    */
   readonly slotsStay?: boolean
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
@@ -196,7 +196,7 @@ export class SimCluster extends World {
 
   get options(): Omit<ClusterOptions, 'clusterId'> {
     const { chains, replicationFactor, durability, replication, sessionTimeoutMs } = this.shape
-    // Even a cluster without servers has one chain, which never forms.
+    // A cluster has at least one chain. If there are no data servers, that chain never gets members.
     return { chainCount: Math.max(1, chains), replicationFactor, durability, replication, sessionTimeoutMs }
   }
 
@@ -420,8 +420,9 @@ export class SimCluster extends World {
     const { tree } = this.observer
     const { options } = tree
     const orders = tree.tree.nodes.get(PATHS.slotOrders)?.children.size ?? 0
-    // After the coordinators' data was rebuilt, the cluster's options may list only chains that were already
-    // removed. The manager then keeps the existing chains, so `wanted === 0` also counts as done.
+    // After the coordinators' lost data was rebuilt, the cluster's options may name only chains that no
+    // longer exist. No existing chain is then wanted, but the manager keeps them all. So `wanted === 0` also
+    // counts as done.
     const wanted = this.chains.filter((chain) => options === null || isWanted(options, chain)).length
     const isMoving = this.chains.some((chain) => tree.config(chain)?.moving !== undefined)
     return orders === 0 && !isMoving && (wanted === 0 || wanted === this.chains.length)

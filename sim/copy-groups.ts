@@ -54,7 +54,10 @@ export abstract class CopyGroups {
   /** Called when an entry is committed for the first time, by any replica. */
   protected checkNext(_server: SimDataServer, _chain: ChainId, _entry: Entry): void {}
 
-  /** Called after each event of a process. Names of other processes are ignored. */
+  /**
+   * Called after the process with this name has handled an event. A name that is not a data server's is
+   * ignored.
+   */
   look(_name: string): void {}
 
   /** Checks the whole state again, which is slow. */
@@ -66,7 +69,7 @@ export abstract class CopyGroups {
   }
 
   /**
-   * Whether all members serve, and no change is in progress.
+   * Whether all members serve, and no membership change is in progress.
    *
    * @param formed - the configuration that the coordinators have committed.
    */

@@ -1,6 +1,6 @@
 /**
- * Freezes data and everything in it, so that a write to a message, an event or an entry fails at once.
- * Bytes cannot be frozen.
+ * Freezes an object recursively, so that code which modifies a shared message, event or entry throws
+ * immediately. Byte arrays cannot be frozen.
  */
 export function deepFreeze<Value>(value: Value): Value {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value))

@@ -13,7 +13,7 @@ import {
 export interface Edges {
   readonly least: number
   readonly greatest: number
-  /** A value just above the greatest. */
+  /** A value just above the greatest allowed value. */
   readonly beyond: number
 }
 

@@ -83,7 +83,7 @@ export class SimOperator {
   }
 
   async #scale(replicas: number): Promise<void> {
-    if (this.#session === null || this.#replicas !== replicas) return // there is a newer order
+    if (this.#session === null || this.#replicas !== replicas) return // a newer order has replaced this one
     try {
       // Use the newest value, because `changeCluster` may retry after a newer order has succeeded.
       await changeCluster(this.#session, () => ({ replicationFactor: this.#replicas ?? replicas }))
@@ -141,8 +141,8 @@ export class SimOperator {
     try {
       if (this.#session !== null && (await recoverTree(this.#session, servers))) {
         this.#isRecovering = false
-        // Order the last replication factor again. If no server had seen that order, it was lost with the
-        // coordinators' data and could not be recovered.
+        // Repeat the last order to change the replication factor. If no data server had seen that order, it
+        // was lost with the coordinators' data, and the recovery could not restore it.
         if (this.#replicas !== null) void this.#scale(this.#replicas)
         return
       }

@@ -12,9 +12,9 @@ const CLUSTER_ID = 'another'
 
 /**
  * A second cluster on the same network: one coordinator with its manager, and one data server. A fault gives
- * it our coordinators' addresses, to test that our data servers refuse to join it. The first time, it looks
- * like our own coordinators after a disk loss, where a new server has registered first. Later it has a
- * history of its own.
+ * this cluster our coordinators' addresses, to test that our data servers refuse to join it. At the first
+ * such fault the cluster is new, so it resembles our own after a loss of the coordinators' disks, with one
+ * new server registered. At later faults it has a history of its own.
  */
 export class OtherCluster {
   readonly #ours: SimCluster

@@ -16,9 +16,9 @@ export class PrimaryBackupGroups extends CopyGroups {
 
   protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
     checkSurvives(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {
-      // We see an entry only when a store applies it, which can be long after its commit. A member that is
-      // not serving yet need not hold an entry of an earlier epoch, because it may have joined after that
-      // commit.
+      // The observer sees an entry only when a store applies it, which can be long after the commit. A member
+      // may have joined in between. So a member that is not serving yet need not hold an entry of an earlier
+      // epoch.
       if (!member.serving && entry.epoch < (stateAt(server, chain)?.config?.epoch ?? 0)) return true
       const found = this.servers.find(({ id }) => id === member.server)
       const replica = found === undefined ? null : (stateAt(found, chain)?.replica ?? null)

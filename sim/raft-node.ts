@@ -245,7 +245,7 @@ export class RaftNode {
   /**
    * Stores a snapshot of the member's own state machine on the disk.
    *
-   * @param options.keepsLog - if true, the entries that it covers are still in the log after the next crash.
+   * @param options.keepsLog - if true, the log on the disk keeps the entries that the snapshot covers.
    */
   compact(snapshot: StoredSnapshot, { keepsLog = false }: { readonly keepsLog?: boolean } = {}): RaftEffects {
     this.disk = withSnapshot(this.disk, snapshot, keepsLog)
@@ -294,7 +294,10 @@ function afterWrite(disk: RaftDisk, write: RaftWrite): RaftDisk {
   return { ...disk, hardState, entries: [...kept, ...entries] }
 }
 
-/** A disk that also holds this snapshot, unless it has a newer one. */
+/**
+ * Returns the content of the disk after this snapshot is stored. A newer snapshot on the disk is not
+ * replaced.
+ */
 export function withSnapshot(disk: RaftDisk, snapshot: StoredSnapshot, keepsLog: boolean): RaftDisk {
   const { lastIndex } = snapshot.meta
   if (lastIndex <= disk.snapshot.meta.lastIndex) return disk

@@ -18,11 +18,11 @@ export interface SimulationFailure {
   /** Further details that help to understand the failure. */
   readonly details: string
   /**
-   * Virtual time of the step that failed, as in the trace. Null: the checker found the failure afterwards, in
-   * the whole history.
+   * The virtual time of the step that failed, as in the trace. Null if the failure was found only after the
+   * run, by checking the whole history.
    */
   readonly atSeconds: number | null
-  /** The checker's verdict where the kind is `history`. */
+  /** The linearizability checker's verdict, if the kind of the failure is `history`. */
   readonly verdict: Verdict | null
 }
 

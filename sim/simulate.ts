@@ -73,8 +73,8 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
       ...shape,
       clients: plan.clients,
       followsTimeout: plan.kinds.includes('session-timeout'),
-      // Pipelining clients check the order of their writes by comparing versions. That works only if no write
-      // can be lost, so otherwise the run has no such clients.
+      // Pipelining clients check the order of their writes by comparing versions, which works only if no
+      // write is lost. So a run in which faults may lose writes has no pipelining clients.
       pipeliningClients: promisesOf(plan).writesStay ? shape.pipeliningClients : 0,
       znodeClients: promisesOf(plan).treeStays ? shape.znodeClients : 0,
     },
@@ -125,8 +125,8 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     echoShare: rng.fork('echoes').pick([0, 0.3, 1]),
     edgeShare: edges.pick([0.02, 0.1, 0.3]),
     hashes: rng.fork('hashes').chance(0.3),
-    // Whether messages are encoded to bytes. The second chance makes that frequent enough for boundary values
-    // to pass through the encoding too.
+    // Whether messages are encoded to bytes. The second random draw makes such runs more frequent, so that
+    // the encoding is also tested with boundary values.
     codec: rng.chance(0.05) || edges.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
@@ -140,7 +140,8 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
 }
 
 /**
- * Draws the replication settings. A quorum gets an odd size, because an even size tolerates no more failures.
+ * Draws the replication settings. A quorum gets an odd number of members, because adding one more member
+ * would not let it tolerate more failures.
  */
 function drawReplication(
   rng: Rng,
@@ -153,7 +154,7 @@ function drawReplication(
   return {
     replication,
     replicationFactor: Math.min(servers, quorumRng.pick([3, 3, 5])),
-    // Small limits drop entries early, which forces snapshots to be sent.
+    // With a small limit, replicas drop log entries early, so a lagging member must be sent a snapshot.
     retainedBytesMax: quorumRng.pick([100, 1_000, 64 * 1024 * 1024]),
   }
 }
@@ -167,8 +168,8 @@ const STORM_SHARE = 1 / 8
 function isStorm(rng: Rng, options: SimulationOptions): boolean {
   const { plan, faults } = options
   if (plan !== undefined) return plan.storm === true
-  // An election storm needs a cluster of its own kind. So no storm is drawn if the caller has described the
-  // cluster or asked for Redis clients.
+  // An election storm uses a special cluster without data servers. So no storm is drawn if the caller has
+  // specified the cluster or asked for Redis clients.
   if (isDescribed(options) || options.redis === true) return false
   if (faults !== undefined && !faults.includes('elections')) return false
   return faults?.length === 1 || rng.fork('storm').chance(STORM_SHARE)
@@ -178,8 +179,8 @@ const isDescribed = ({ servers, clients, chains, shape, replication }: Simulatio
   [servers, clients, chains, shape, replication].some((said) => said !== undefined)
 
 /**
- * Share of the runs that have Redis clients. It does not apply to election storms, or if the caller describes
- * the cluster.
+ * Share of the runs that have Redis clients. Election storms, and runs whose cluster the caller has
+ * specified, are not counted.
  */
 const REDIS_SHARE = 0.4
 
@@ -291,9 +292,8 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   await mustSoon(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
   const nemesis = new Nemesis(faultTargetOf(cluster), plan)
   cluster.startClients()
-  // Start the client that tests key expiry, unless the run has Redis clients. That client needs
-  // `runSimProgram`, which servers with a Redis listener do not run. The Redis clients test expiry
-  // themselves.
+  // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
+  // The expiry client needs `runSimProgram`, and servers with a Redis listener do not run that.
   const expiring = redis === null ? startExpiringKeys(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()

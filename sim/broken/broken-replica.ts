@@ -38,7 +38,8 @@ function asIfLeased(replica: Replica, event: ReplicaEvent, step: Step): void {
 }
 
 /**
- * Runs one step in which the replica assumes that its predecessors have synced all that it has synced itself.
+ * Lets the replica handle one event as if every entry that is on its own disk were also on the disks of its
+ * predecessors.
  */
 export function withNothingAbove(replica: Replica, event: ReplicaEvent, step: Step): void {
   replica.upstreamDurable = replica.log.last
@@ -81,7 +82,7 @@ export function servingAtOnce(replica: Replica, event: ReplicaEvent, step: Step)
 
 /**
  * Lets the head handle one event as if no slots were moving to another chain. So it wrongly accepts writes to
- * those slots, until the log entry that gives them away has committed.
+ * the moving slots, until the log entry that gives them away has committed.
  */
 export function writingAfterGivingUp(replica: Replica, event: ReplicaEvent, step: Step): void {
   const { config, log } = replica

@@ -171,7 +171,7 @@ export const CHAIN_RULES = {
     rule: 'only its owner can use a client session',
     mutant: { change: ownedByTheSender, noticed: { seed: 2 } },
   },
-  // Rules that tell the incarnations of a server apart, such as its runs before and after a restart
+  // Rules that distinguish the incarnations of a server, such as its runs before and after a restart
   // (ARCHITECTURE §4).
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
@@ -210,8 +210,8 @@ function rotatingAtOnce(real: typeof moveHead, chain: ChainCase): Change | null 
 }
 
 /**
- * Returns an object that acts as a timestamp, but reads the clock only when it is used in arithmetic. That
- * happens after the reply has arrived, so the time is later than it should be.
+ * Returns a fake timestamp that reads the clock only when it is used in arithmetic. So a lease wrongly counts
+ * from the arrival of the reply to its renewal, not from the moment when the renewal was sent.
  */
 function readingTheClockLate(now: () => number): object {
   return { valueOf: now }

@@ -54,7 +54,8 @@ function forgettingItsVote(raft: Raft, message: RaftMessage): RaftMessage {
 }
 
 /**
- * Rewrites a vote request so that the last terms look equal. The voter then compares only the log lengths.
+ * Rewrites a vote request so that the candidate's last log term seems equal to the voter's. The voter then
+ * compares only the lengths of the two logs.
  */
 function comparingLengths({ log }: Raft, message: RaftMessage): RaftMessage {
   if (message.type !== 'vote-request' && message.type !== 'pre-vote-request') return message
@@ -67,8 +68,8 @@ function countingTheWholeLog({ log }: Raft, message: RaftMessage): RaftMessage {
 }
 
 /**
- * Counts only the entries that the snapshot covers as already present. All other entries of the message look
- * new, so the follower wrongly drops its log after the message's last entry.
+ * Counts how many entries of a leader's message the follower already has, but wrongly counts only those in
+ * its snapshot. The other entries look new, so the follower drops its log after the message's last entry.
  */
 function countingOnlyTheSnapshot(_real: unknown, log: RaftLog, entries: readonly LogEntry[]): number {
   return entries.filter(({ index }) => index <= log.base.lastIndex).length

@@ -9,15 +9,15 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 /**
  * A protocol rule that can be disabled, to show why it is needed and to test that our checks find the
  * resulting bug. There are two ways to disable it. The exhaustive search (sim/explore) and the teaching page
- * use the hooks below at run time. A mutant is a build of the program from which the rule was removed.
+ * use the hooks below at run time. The other way is a mutant: a build of the program without the rule.
  */
 export interface BrokenRule {
-  /** The rule, in words that can follow "without the rule that". */
+  /** A description of the rule. It must complete the sentence "without the rule that ...". */
   readonly rule: string
   readonly replica?: BrokenReplica
   readonly raft?: BrokenRaft
   readonly manager?: BrokenManager
-  /** The coordinators expire a session while the lease that depends on it is still valid. */
+  /** If set, the coordinators wrongly expire a server's session while the server's lease is still valid. */
   readonly endsSessionsEarly?: true
   readonly mutant?: Mutation
 }
@@ -44,17 +44,17 @@ export interface BrokenRaft {
    * state.
    */
   readonly hears?: (raft: Raft, message: RaftMessage) => RaftMessage
-  /** Messages are sent before the writes that they depend on are durable. */
+  /** If set, the member wrongly sends messages before the disk writes that they depend on are durable. */
   readonly impatient?: true
-  /** The disk reports every write as durable at once, before it really is. */
+  /** If set, the disk reports every write as durable immediately, before it really is. */
   readonly diskLies?: true
-  /** The disk keeps the term and forgets the vote. */
+  /** If set, the member's disk stores its Raft term but not its vote. */
   readonly forgetsVote?: true
 }
 
 /** How the chain manager behaves without the rule. */
 export interface BrokenManager {
-  /** Returns the configuration to write instead of the planner's proposal. */
+  /** Returns the chain configuration that the manager writes, instead of the correct one in `proposal`. */
   readonly writes?: (proposal: Proposal) => ChainConfig
   /**
    * Returns a chain configuration to write without asking the manager's planner, whose assertions are then
@@ -69,11 +69,13 @@ export interface BrokenManager {
  */
 export interface Mutation {
   /**
-   * `remove` deletes the marked statement, or empties the marked function.
+   * How to change the code below the marker `// Rule: name`. The value `remove` deletes the marked statement,
+   * or empties the marked function.
    *
-   * A function replaces the marked function, the condition of the marked `if` or `while`, or the value that
-   * the marked code assigns or returns. It is given the real code as a function, and then the arguments of
-   * the marked function, or of the function around the marked statement. So `() => false` forces a condition.
+   * If the value is a function, it replaces one of these: the marked function, the condition of the marked
+   * `if` or `while`, or the value that the marked code assigns or returns. Its first argument is the real
+   * code, as a function. The others are the arguments of the marked function, or of the function around the
+   * marked statement. For example, `() => false` makes a condition always false.
    */
   readonly change: 'remove' | ((real: never, ...given: never[]) => unknown)
   readonly noticed: BySimulation | ByExploration
@@ -86,7 +88,8 @@ export interface BySimulation {
    */
   readonly seed: number
   /**
-   * The kinds of faults to use, if finding the bug with all kinds would need many more seeds. Default: all.
+   * The kinds of faults to inject. Set it if the bug would take many more simulation runs to find with all
+   * kinds enabled. Default: all.
    */
   readonly faults?: string
   /** The bug that results from removing the rule shows only in runs with Redis clients. */

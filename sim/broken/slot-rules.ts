@@ -14,7 +14,7 @@ import type { BrokenRule } from './rule.ts'
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 
-/** Slot moves, and the faults that can disturb them. */
+/** The faults to inject when these rules are tested: slot moves, and the faults that can disturb a move. */
 const FAULTS = 'slot-moves,crash,pause,partition,link-break,client-crash'
 
 /** Options of `catenary explore move` that give each of the two chains only one member. */
@@ -113,7 +113,10 @@ export const SLOT_RULES = {
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
-/** Ignores the log entry that gives the slots to another chain, as long as that entry is not committed. */
+/**
+ * Ignores an uncommitted log entry that gives the slots to another chain, so the replica acts as if it still
+ * owned them.
+ */
 function orGivingUp(isUntouched: () => boolean, { log }: Replica): boolean {
   return isUntouched() || log.isDirty(GIVEN_KEY)
 }
@@ -131,8 +134,8 @@ function asIfMoving(_real: unknown, { chain }: Replica, _from: unknown, asked: S
 }
 
 /**
- * Lets the chain that gives the slots away report its part of the move as done before that part is on its
- * disk. That chain is recognised by a `kept` without a version.
+ * Makes the source chain of a slot move report its part as done too early, before that part is on disk. Only
+ * at the source chain does `kept` have no `version`.
  */
 function orOfTheOldChain(real: () => unknown, { slots: { kept } }: Replica): unknown {
   return kept !== null && kept.version === undefined ? { move: kept.move, epoch: kept.epoch } : real()

@@ -77,7 +77,7 @@ export interface KvOutput {
   /** Whether the condition of a compare-and-set held and, if it did not, the key's current value. */
   readonly matched?: boolean
   readonly current?: KvVersioned | null
-  /** Whether the comparisons of a txn held, and what it has read. */
+  /** Whether the conditions of a transaction held, and the values that it has read. */
   readonly applied?: boolean
   readonly reads?: readonly (KvVersioned | null)[]
 }
@@ -100,7 +100,7 @@ const path = v.message(v.pipe(text, v.startsWith('/')), 'a path: it begins with 
 
 export const znodeInput = v.variant('f', [
   v.object({ f: v.literal('create'), path, data: text, sequential: v.exactOptional(flag) }),
-  // `version: -1` matches any version.
+  // A set with `version: -1` is unconditional: it matches any version of the znode.
   v.object({ f: v.literal('set'), path, data: text, version: whole }),
   v.object({ f: v.literal('remove'), path, version: whole }),
   v.object({ f: v.literal('read'), path }),
@@ -119,7 +119,7 @@ export interface ZnodeOutput {
   readonly error: string | null
   /** For a create, the path that was created. */
   readonly path?: string
-  /** After a set, the new version; after a read, the version. */
+  /** The znode's version: the new one after a set, or the current one after a read. */
   readonly version?: number
   readonly data?: string
   readonly children?: readonly string[]

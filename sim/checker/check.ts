@@ -59,8 +59,8 @@ function checkParts(
 }
 
 /**
- * Searches the independent parts of a history in turn, a little of each. Stops as soon as one part is found
- * not to be linearizable.
+ * Searches the independent parts of a history round-robin, for a limited number of steps each. Stops as soon
+ * as one part is found not to be linearizable.
  */
 function checkInSlices(trials: readonly Trial[]): void {
   for (let budget = FIRST_BUDGET; trials.some(({ found }) => found === null); budget *= 2)
@@ -121,10 +121,13 @@ class Trial {
   }
 }
 
-/** Search limit for one attempt to shrink a failing history. An attempt that exceeds it is discarded. */
+/**
+ * Greatest number of search states for one attempt to shrink a failing history. An attempt that needs more is
+ * discarded.
+ */
 const TRY_CONFIGURATIONS_MAX = 20_000
 const TRY_CACHE_BYTES_MAX = 64 * 1024 ** 2
-/** Search limit for all attempts to shrink a history together. */
+/** Greatest total number of search states for all attempts to shrink a failing history. */
 const SHRINK_CONFIGURATIONS_MAX = 2_000_000
 
 function explain(

@@ -1,6 +1,6 @@
 const TABLE_START = 1 << 10
 const ARENA_START = 1 << 13
-/** The table is rebuilt when this share of it is in use. */
+/** The hash table is doubled when more than this share of its slots is in use. */
 const FILL_MAX = 0.6
 
 /**

@@ -11,16 +11,17 @@ export interface Plan {
   /** The event numbers of each operation's call and return. 0 means that there is no such event. */
   readonly calls: Int32Array
   readonly returns: Int32Array
-  /** The operation of each event. A return event is stored as `-1 - operation`. */
+  /** For each event, the index of its operation. A return event is stored as `-1 - index`. */
   readonly events: Int32Array
   /**
-   * For each operation, the previous operation of the same client if that returned at the very moment of this
-   * call, or else -1. Equal times normally mean "concurrent", but these two must keep their order.
+   * For each operation, the same client's previous operation if it returned at exactly the time of this call,
+   * or else -1. Equal times normally mean "concurrent", but one client's operations must keep their order.
    */
   readonly predecessors: Int32Array
   /**
-   * For each operation with an unknown outcome, an earlier such operation with the same input, or -1. The two
-   * are interchangeable, so the search may assume that the earlier one takes effect first.
+   * For each operation with an unknown outcome, its twin, or -1. A twin is an earlier operation with the same
+   * input, whose outcome is unknown too. Twins are interchangeable, so the search may assume that the earlier
+   * one takes effect first.
    */
   readonly twins: Int32Array
 }
@@ -129,7 +130,7 @@ export class EventList {
     if (end !== 0) this.#takeOut(end)
   }
 
-  /** Undoes the newest `lift` that was not undone. */
+  /** Undoes the most recent `lift`: puts the operation's events back into their list. */
   unlift(operation: number): void {
     const end = this.#plan.returns[operation] ?? 0
     if (end !== 0) this.#putBack(end)

@@ -6,7 +6,8 @@ export interface CheckLimits {
    */
   readonly configurationsMax?: number
   /**
-   * Memory for the configurations and states that are remembered, in bytes, over all parts. Default: 1 GiB.
+   * Greatest memory for the caches of visited search states, in bytes, summed over all parts of a history.
+   * Default: 1 GiB.
    */
   readonly cacheBytesMax?: number
   /** Returns true when the time is over. The checker itself has no clock. */
@@ -18,7 +19,8 @@ export interface CheckLimits {
 export interface CheckProgress {
   readonly part: string
   /**
-   * The largest number of completed operations that the search has ordered so far, and their total number.
+   * `explained`: the most completed operations that the search has put into a valid order so far. The next
+   * field is the number of all completed operations.
    */
   readonly explained: number
   readonly operations: number

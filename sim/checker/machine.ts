@@ -14,11 +14,11 @@ export interface Machine {
    * occur in `state`. An operation without a recorded answer is always possible.
    */
   step(state: number, operation: number): number
-  /** Whether the operation, with its recorded answer, changes nothing in any state. */
+  /** Whether the operation is read-only: given its recorded answer, it cannot change any state. */
   isRead(operation: number): boolean
   /**
-   * Whether the operation `next` may observe the effect of `open`, an operation with an unknown outcome, if
-   * it runs directly after it. The search uses this to try `open` only where its effect can matter.
+   * Whether the operation `next` may observe the effect of `open`, if `next` runs directly after `open`.
+   * `open` has an unknown outcome, and the search tries it only where its effect can matter.
    */
   mayNotice(next: number, open: number): boolean
   /**

@@ -21,8 +21,8 @@ export interface SearchResult {
   /** If the result is `unknown`, the limit that ended the search. */
   readonly limit: string | null
   /**
-   * The longest order that was found, as indices into the plan's operations. It has all completed ones where
-   * the history is linearizable.
+   * The longest valid order that was found, as indices into the plan's operations. If the history is
+   * linearizable, it includes all completed operations.
    */
   readonly path: readonly number[]
   readonly stateAfter: number
@@ -65,8 +65,8 @@ export class Search {
   #held = 0
 
   /**
-   * The longest order of operations found so far, and the length of its common prefix with the current order.
-   * When the current order gets longer than it, only the part after that prefix is copied.
+   * The longest order of operations found so far, and the length of the prefix that it shares with the
+   * current order. When the current order becomes the longest, only the part after that prefix is copied.
    */
   readonly #best: Int32Array
   #bestDepth = 0
@@ -169,8 +169,8 @@ export class Search {
   }
 
   /**
-   * The last operation in the current order if its outcome is unknown, or else -1. The next operation must be
-   * one that can observe its effect.
+   * The last operation of the current order, if that operation has an unknown outcome; otherwise -1. The
+   * search may follow it only with an operation that can observe its effect.
    */
   get #unnoticed(): number {
     const last = this.#depth === 0 ? -1 : (this.#path[this.#depth - 1] ?? -1)

@@ -2,8 +2,8 @@ import type { Plan } from './event-list.ts'
 
 /**
  * The operations that the search has already put in order ("taken"), as a bit set. The set becomes part of a
- * cache key. The key leaves out the leading completed operations, which are all taken, and the trailing ones,
- * of which none is taken. So keys do not grow with the length of the history.
+ * cache key. Among the bits of completed operations, the key omits the leading run of ones and the trailing
+ * run of zeros. So keys do not grow with the length of the history.
  */
 export class TakenSet {
   /** The key that `writeKey` wrote last. */

@@ -29,11 +29,11 @@ export const allOf = (model: ModelName, verdicts: readonly Verdict[]): Verdict =
   parts: verdicts.flatMap(({ parts }) => parts),
 })
 
-/** The `reason` of a part that was left undecided, because another part had decided the whole verdict. */
+/** The `reason` of a part of the history whose check was stopped, because another part had already failed. */
 export const NOT_CHECKED = 'not checked, because another part is not linearizable'
 
 export interface PartVerdict {
-  /** The key, or `all`. */
+  /** The key whose operations form this part of the history, or `all` for the whole history. */
   readonly name: string
   readonly conclusion: Conclusion
   /** For `unknown`, the limit that was reached. For `not-linearizable`, an explanation. Otherwise null. */

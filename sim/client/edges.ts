@@ -1,5 +1,6 @@
 /**
- * Operations with boundary values. They test that every component can read a value that another has accepted.
+ * Operations with boundary values, such as the longest value or the greatest number. They test that a value
+ * which one component accepts can also be read by all the others.
  */
 import type { Expiry, WriteCommand } from '../../protocol/commands.ts'
 import { asMillis } from '../../protocol/ids.ts'
@@ -11,8 +12,8 @@ import type { Drawn } from './kv-operations.ts'
 export const SIM_VALUE_BYTES_MAX = 2048
 
 /**
- * Sets a time or a number of an operation to a boundary value. The checker does not model expiry, so only
- * expiry times in the far future are drawn.
+ * Replaces a time or a number in an operation with a boundary value. Expiry times are always in the far
+ * future, because the linearizability checker does not model expiry.
  */
 export function atEdges(rng: Rng, drawn: Drawn): Drawn {
   if (drawn.type === 'read') return drawn

@@ -36,7 +36,10 @@ interface Followed {
 
 const LIVES_MS = [5, 800] as const
 const READS_MAX = 5
-/** The longest pause before a read or before the next key, except for a read that waits for the expiry. */
+/**
+ * The longest pause before the client reads its key again or writes the next key. A read that waits for the
+ * key's expiry may be delayed for longer.
+ */
 const REST_MS = 300
 const TIMEOUT_MS = 5_000
 
@@ -88,8 +91,8 @@ export class ExpiringKeys {
   }
 
   /**
-   * Schedules the next read. Half of the reads are timed for the moment when the slowest clock reaches the
-   * expiry.
+   * Schedules the next read of the key. Half of the reads are timed for the moment when the slowest server
+   * clock reaches the key's expiry time.
    */
   #goOn(followed: Followed): void {
     const restMs = this.#rng.fraction() * REST_MS
@@ -112,8 +115,8 @@ export class ExpiringKeys {
     const done = (result: OperationResult) => {
       const answer = answerOf(drawn, result)
       const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
-      // A scan that misses the key proves nothing: the key may have moved to another chain than the one that
-      // was scanned.
+      // A scan that misses the key does not prove that the key has expired. It may have moved out of the
+      // scanned chain.
       if (found === null && way === 'scan') return this.#goOn(next)
       this.#check(followed, found, began())
       this.#goOn({ ...next, expiresAtWallMs: found?.expiresAtWallMs ?? null, wasAbsent: found === null })
@@ -125,8 +128,8 @@ export class ExpiringKeys {
   }
 
   /**
-   * Returns a function that computes a lower bound: since the call of this method, no server's wall clock has
-   * shown an earlier time. It accounts for clock skew that is injected in between.
+   * Returns a function that gives a lower bound on all servers' wall clocks, from now until that function is
+   * called. The bound allows for faults that set a clock back in the meantime.
    */
   #slowestClock(): () => number {
     const clocks = this.#options.servers().map((process) => ({ process, ms: process.unskewedWallMs() }))

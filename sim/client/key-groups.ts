@@ -38,7 +38,10 @@ const OPEN_MAX = 10
 /** A group of keys is also replaced after this many operations with an unknown outcome. */
 const UNKNOWN_MAX = 6
 const REGISTERS = 3
-/** One group in this many has a key of the maximum length, and another stores its values in hashes. */
+/**
+ * Two kinds of special key groups each occur once in this many groups: those with a key of the maximum
+ * length, and those that store their values in Redis hashes.
+ */
 const LONG_KEY_EVERY = 4
 
 /** The keys that a run uses. Each chain has one active group at a time. */
@@ -82,8 +85,8 @@ export class KeyGroups {
 
   #make(chain: ChainId): KeyGroup {
     let tag = ''
-    // Try hash tags until one maps to this chain, which takes about as many tries as there are chains. The
-    // limit ends the loop if the chain owns no slots, so that no tag maps to it.
+    // Try hash tags (the part of a key that selects its slot) until one maps to this chain. That takes about
+    // as many tries as there are chains. The limit prevents an endless loop if the chain owns no slots.
     for (let tries = 0; tries < 100_000; tries++) {
       tag = `{${this.#tags++}}`
       if (chainOf(this.chains, asKey(`${tag}a`)) === chain) break

@@ -17,12 +17,15 @@ const OPEN_MAX = 60
 /** Ranges for the number of writes in a burst, and for the pause after it in ms. */
 const ROW_LENGTH = [1, 6] as const
 const PAUSE_MS = [1, 400] as const
-/** Range of timeouts. Some writes time out early, while the writes before and after them continue. */
+/**
+ * Range of a write's timeout. It is wide, so that some writes time out while earlier and later ones are still
+ * pending.
+ */
 const TIMEOUT_MS = [300, 20_000] as const
 
 /** A write that has taken effect. */
 interface Written {
-  /** Its position among the calls of this client. */
+  /** The position of this write in the order in which the client issued its writes. */
   readonly call: number
   readonly version: number
 }
@@ -69,8 +72,8 @@ export class Pipelines {
 
   #draw(key: Key): WriteCommand {
     const rng = this.#rng
-    // Sometimes draw an invalid write (it reads an empty key), which the head rejects. The next write must
-    // then not wait for it.
+    // Sometimes draw an invalid transaction, which reads a key with an empty name. The head rejects it, and
+    // that must not block the client's next write.
     if (rng.chance(0.05))
       return { type: 'transaction', compares: [], reads: [asKey('')], writes: [putOf(key)] }
     if (rng.chance(0.8)) return { condition: null, ...putOf(key) }

@@ -32,7 +32,8 @@ export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
   const to = beginPayload()
   to.flag(inHashes)
   writeWriteCommand(to, command as WriteCommand)
-  // A read declares only its first key, to imitate a Redis script that uses undeclared keys.
+  // A program normally declares all its keys. A read declares only the first, to imitate a Redis script that
+  // uses undeclared keys.
   const declared = drawn.type === 'write' ? keys : keys.slice(0, 1)
   return { ...drawn, command: { type: 'call', keys: declared, payload: to.end() } satisfies Call }
 }

@@ -18,7 +18,7 @@ import { STORE_LISTENER } from '../server/sim-data-server.ts'
 interface SimClientOptions {
   readonly network: Network
   readonly process: SimProcess
-  /** Names of data servers' processes that the client asks first. */
+  /** The data servers that the client contacts first, by process name. */
   readonly servers: readonly string[]
   /**
    * If false, writes carry no session id and request number. They cannot be retried safely, so an unanswered
@@ -66,7 +66,7 @@ export class SimClient implements ClientOutbox {
   #batches = new Map<string, ClientMessage[]>()
   /**
    * Answers that the client's state machine has produced while handling the current event. They are delivered
-   * afterwards, because the receiver may begin another operation at once, and the state machine is not
+   * after the event, because a callback may start another operation immediately, and the state machine is not
    * reentrant.
    */
   #answers: (() => void)[] = []
@@ -125,7 +125,10 @@ export class SimClient implements ClientOutbox {
     return this.#state?.routing.chainOfSlot(slotOf(key)) ?? null
   }
 
-  /** @returns false while the process is down: the operation does not begin. */
+  /**
+   * Starts an operation. @returns false if the client's process is down, so that the operation was not
+   * started.
+   */
   submit(operation: DistributiveOmit<Operation, 'id'>, waiter: Waiter): boolean {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)

@@ -6,7 +6,7 @@ import type { ChainId, Key } from '../../protocol/ids.ts'
 /** A weak read violated its guarantee. */
 export class WeakReadViolation extends Error {}
 
-/** An entry of a chain's committed history; null where nothing is committed at this seq. */
+/** Returns the committed entry of a chain at this seq, or null if there is none. */
 type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 
 /**
@@ -26,7 +26,10 @@ export class WeakReadChecker {
     this.#committed = committed
   }
 
-  /** A read that begins now must not be older than this position. */
+  /**
+   * The highest committed seq of the chain that this client has seen. A read that begins now must not return
+   * an older state.
+   */
   floor(chain: ChainId): number {
     return this.#floors.get(chain) ?? 0
   }
@@ -54,8 +57,9 @@ export class WeakReadChecker {
       const value = result.values[i] ?? null
       if (value !== null && value.version > result.at)
         throw this.#violation(chain, `version ${value.version} of ${key} in the state at ${result.at}`)
-      // `floor` is the highest committed seq that the client has seen. This replica's commit point `at` may
-      // be lower, if the entries in between write only other keys. The values must then be those at `floor`.
+      // `floor` is the highest committed seq that the client has seen, and `at` is the commit point of the
+      // replica that answered. `at` may be below `floor` if the entries in between write only other keys. So
+      // check the value at the greater of the two.
       if (result.committed) this.#checkCommitted(chain, key, value, Math.max(result.at, floor))
       else this.#checkNotOlder(chain, key, value, floor)
     }

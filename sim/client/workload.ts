@@ -53,8 +53,8 @@ const WEAK_SHARE = 0.1
  */
 const PROGRAM_SHARE = 0.1
 /**
- * A client with a cache reads some keys repeatedly, to hit the cache. `share`: the share of operations after
- * which it does so. `times`: the number of reads. `withinMs`: the longest pause between them.
+ * A client with a cache reads some keys repeatedly, to get cache hits. `share`: the share of operations that
+ * are followed by repeated reads. `times`: the number of reads. `withinMs`: the longest pause between them.
  */
 const AGAIN = { share: 0.4, times: 8, withinMs: 300 } as const
 /** Range of an operation's timeout, which is drawn on a logarithmic scale. */
@@ -86,7 +86,7 @@ export class Workload {
   readonly #rng: Rng
   readonly #history: HistoryRecorder
   readonly #processes: LogicalProcess[]
-  /** Logical clients that only read keys which another one is just writing. */
+  /** Logical clients that do nothing but read keys while another client is writing them. */
   readonly #echoes: LogicalProcess[] = []
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
@@ -127,7 +127,7 @@ export class Workload {
     }
   }
 
-  /** Sets a minimum for the pauses between operations from now on. */
+  /** From now on, the pauses between operations are at least as long as `thinkMs`. */
   rest(thinkMs: readonly [number, number]): void {
     const [from, to] = this.#thinkMs
     this.#thinkMs = [Math.max(from, thinkMs[0]), Math.max(to, thinkMs[1])]
@@ -138,7 +138,7 @@ export class Workload {
     this.#finishing = true
   }
 
-  /** Begins this many operations at once, besides the usual ones. */
+  /** Starts a burst of this many extra operations, all at the same time. */
   burst(operations: number): void {
     if (this.#finishing || !this.#client.process.alive) return
     for (let i = 0; i < operations; i++) {

@@ -26,9 +26,9 @@ export async function recoverTree(
   const options = withKnownChains(newest, reports)
   const kept = there?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
   const found = recoverChains(chainIds(options.chainCount), reports, kept)
-  // A member of a new chain may not know about that chain yet. Recovery then suspects that the member has
-  // lost its disk, and waiting cannot resolve this. So once all servers have answered, ignore doubts about
-  // chains without slots, as an operator would with `--force`.
+  // A server may have been assigned to a new chain without knowing it yet. Recovery then suspects that the
+  // server has lost its disk, and retrying does not help. So once all servers have answered, ignore this
+  // suspicion for chains that own no slots, as an operator would with `--force`.
   const used = found.configurations.filter(({ slots }) => slots.length > 0).map(({ chain }) => chain)
   const { doubts } = heard.length < servers.length ? found : recoverChains(used, reports, kept)
   if (doubts.length > 0) return false

@@ -20,9 +20,9 @@ const NO_TIMER: Timer = { cancel: () => {} }
 const NO_LINK: Link = { write: () => {}, destroy: () => {} }
 
 /**
- * Timers and links for promise-based code in one incarnation of a process. A promise callback may still run
- * just after the incarnation has ended. It must not affect the next incarnation, so this class ignores calls
- * from one that has ended.
+ * Timers and network links for promise-based code in one incarnation of a process (its run from a start to a
+ * crash). A promise callback may still run just after the crash, and must not affect the next incarnation. So
+ * this class ignores all calls once its incarnation has ended.
  */
 export class SimIncarnation {
   readonly #site: SimSite
@@ -49,8 +49,8 @@ export class SimIncarnation {
   }
 
   /**
-   * Tells the scheduler to run promise callbacks before the next event. The timers and links of this class do
-   * so themselves. Call it before any other code that resolves or rejects promises.
+   * Tells the scheduler to run pending promise callbacks before the next event. Call it before code that
+   * resolves or rejects promises. The timers and links of this class call it automatically.
    */
   promised(): void {
     this.#site.process.kernel.scheduler.promised()
@@ -90,9 +90,9 @@ export function sessionPlatform(site: SimSite, incarnation = new SimIncarnation(
   return {
     timers: {
       ...incarnation.timers,
-      // The repeating timer sends heartbeats, the most frequent event of a quiet cluster. So it skips the
-      // costly wait for promise callbacks. That is safe: a heartbeat settles promises only by closing the
-      // link, which requests that wait itself.
+      // This timer sends heartbeats, the most frequent event of a quiet cluster. For speed, it does not ask
+      // the scheduler to run promise callbacks afterwards. That is safe: a heartbeat can settle a promise
+      // only by closing the link, and closing a link already asks the scheduler.
       every: (ms, run) => (incarnation.isOver ? NO_TIMER : site.process.timers.every(ms, run)),
     },
     random: () => site.process.rng.fraction(),

@@ -16,8 +16,8 @@ type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
 }
 
 /**
- * Runs the real chain manager in the current incarnation of a simulated process. That is a coordinator's
- * process, as in production, or a separate one.
+ * Runs the real chain manager in a simulated process, until that process ends. The process may be a
+ * coordinator, as in production, or a separate one.
  */
 export class SimManager {
   readonly #incarnation: SimIncarnation
@@ -39,7 +39,7 @@ export class SimManager {
     return this.#manager.status()
   }
 
-  /** Gives up the leadership, so that the next candidate takes over. */
+  /** Stops being the active manager, so that a standby manager takes over. */
   stop(): void {
     this.#incarnation.promised()
     this.#manager.stop().catch(this.#incarnation.onBug)

@@ -3,10 +3,11 @@ import { coordinatorOver } from '../../client/coordinator/session-client.ts'
 import { type SimSite, sessionPlatform } from './session-platform.ts'
 
 /**
- * Opens a session of the real coordinator client in the present incarnation of a simulated process. `servers`
- * are names of coordinators' processes.
+ * Opens a session of the real coordinator client in the current incarnation of a simulated process. `servers`
+ * are the coordinators' process names.
  *
- * Code that uses the client outside of the client's own events must call `scheduler.promised()` first.
+ * Before you use the client from outside its own callbacks, call `scheduler.promised()`, so that the
+ * scheduler runs the resulting promise callbacks.
  */
 export const simSession = (site: SimSite, options: CoordinatorOptions): CoordinatorClient =>
   coordinatorOver(options, sessionPlatform(site))

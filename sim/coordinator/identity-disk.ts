@@ -2,8 +2,8 @@ import { asIncarnation, type Incarnation } from '../../protocol/ids.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 
 /**
- * The `identity.json` of a data directory: every write is durable at once. It survives restarts of its
- * process.
+ * Simulates the file `identity.json` of a data directory. Every write is durable immediately, and survives
+ * restarts of the process.
  */
 export class IdentityDisk {
   readonly #disk: SimDisk

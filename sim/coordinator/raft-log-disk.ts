@@ -13,7 +13,8 @@ interface RaftLogEvents {
 }
 
 /**
- * The log survives restarts of its process. Everything that is appended in one iteration is synced together.
+ * A coordinator's simulated log, which survives restarts of its process. All records that are appended in one
+ * event-loop iteration are synced together.
  */
 export class RaftLogDisk {
   readonly #disk: SimDisk

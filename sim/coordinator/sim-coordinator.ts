@@ -18,7 +18,7 @@ import { RaftLogDisk } from './raft-log-disk.ts'
 import { simSecrets } from './sim-secrets.ts'
 import { RottenSnapshotError, SnapshotDisk } from './snapshot-disk.ts'
 
-/** The listener of a coordinator for the other coordinators. */
+/** Name of the listener at which a coordinator accepts connections from the other coordinators. */
 export const PEER_LISTENER = 'peer'
 const STOP_LOOK_MS = 1
 
@@ -42,9 +42,8 @@ export interface SimCoordinatorOptions extends SimSite {
 }
 
 /**
- * One coordinator of the simulated cluster: the real `CoordinatorMember` in the incarnations of one process,
- * and the disk that outlives them. Clients dial its process at `CLIENT_LISTENER`, and speak ZooKeeper's
- * protocol with the real listener.
+ * One coordinator of the simulated cluster. It runs the real `CoordinatorMember` in a simulated process,
+ * whose disk survives restarts. Clients connect to `CLIENT_LISTENER` and use ZooKeeper's protocol.
  *
  * @example
  * const coordinator = new SimCoordinator({ process, network, members: ['coordinator-1'] })

@@ -30,8 +30,8 @@ interface StoredSnapshot {
 }
 
 /**
- * The snapshots survive restarts of their process. A crash loses only the snapshot that is being written or
- * received.
+ * A coordinator's snapshots, which survive restarts of its process. A crash loses only a snapshot that is
+ * still being written or received.
  */
 export class SnapshotDisk implements SnapshotStore {
   readonly #disk: SimDisk

@@ -2,7 +2,7 @@
 type PropertyRule = 'skip' | ((value: unknown) => unknown)
 
 export interface CanonicalRules {
-  /** Rules by the name of a property, wherever it occurs in the value. */
+  /** Serialization rules by property name. A rule applies at every depth of the value. */
   readonly properties: Readonly<Record<string, PropertyRule>>
   /** Returns the content of an object that keeps its state private, and `undefined` for any other object. */
   readonly open: (value: object) => unknown
@@ -10,8 +10,8 @@ export interface CanonicalRules {
 
 /**
  * Serializes a state, so that two states with the same text always behave the same. Every property is
- * included unless a rule says otherwise, so that a newly added field is never overlooked. For the same
- * reason, an instance of a class with private state is an error, unless `rules.open` returns its content.
+ * included unless a rule says otherwise, so that a newly added field is never overlooked. Private fields
+ * would be overlooked, so an object that has them causes an error, unless `rules.open` returns its content.
  *
  * @throws {TypeError} an object's content is not accessible.
  */

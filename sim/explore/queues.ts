@@ -2,8 +2,8 @@ interface Queue {
   readonly first: number
   readonly rest: number
   /**
-   * Index of the first message with the number 0, not counting the front of the queue, or -1 if there is
-   * none. The chain model uses that number for "the link is down".
+   * Index of the first message with the number 0, which the chain model uses for "the link is down". The
+   * message at index 0 is not considered. -1 if there is none.
    */
   readonly zeroAt: number
 }
@@ -54,8 +54,8 @@ export class Queues {
   }
 
   /**
-   * Index of the first message with the number 0, not counting the front of the queue, or -1 if there is
-   * none. The chain model uses that number for "the link is down".
+   * Returns the index of the first message with the number 0, which the chain model uses for "the link is
+   * down". The message at index 0 is not considered. Returns -1 if there is none.
    */
   zeroAt(queue: number): number {
     return this.#at(queue).zeroAt

@@ -27,9 +27,9 @@ export interface Model {
   /** Checks what must hold in every state. @returns what does not hold, or null. */
   check(state: Int32Array): Wrong | null
   /**
-   * Whether some visited state covers this one, so that it can be skipped. A state covers another if it
-   * allows all the same runs, perhaps after extra steps that change nothing that is checked, and `check`
-   * gives the same result for both. If absent, no state covers another.
+   * Whether this state can be skipped, because a visited state covers it. State A covers state B if every run
+   * from B is also possible from A, and `check` gives the same result for both. A's run may have extra steps
+   * that change nothing that is checked. If this method is absent, no state is skipped.
    */
   isCovered?(state: Int32Array, isVisited: (other: Int32Array) => boolean): boolean
   titleOf(action: number): string
@@ -90,7 +90,7 @@ class Rows {
   }
 }
 
-/** How each state was reached first: by one action from one parent. */
+/** Records for each state the parent state and the action by which the search first reached it. */
 class Origins {
   #parents = new Uint32Array(1 << 12)
   #actions = new Int32Array(1 << 12)
@@ -141,7 +141,9 @@ export class Search {
    * `Model.isCovered`).
    */
   covered = 0
-  /** Every state that can be reached in this many steps has been visited. */
+  /**
+   * The depth up to which the search is complete: it has visited every state that this many steps can reach.
+   */
   completeDepth = 0
   violation: FoundViolation | null = null
   #stopped = false

@@ -19,8 +19,8 @@ export interface DrawOptions {
    */
   readonly kinds?: readonly FaultKind[]
   /**
-   * If true, every allowed kind is enabled, for runs that test one fault. Default: false, which disables
-   * about half of the kinds in each run.
+   * If true, every allowed kind of fault is enabled, for runs that test one kind. Default: false, which
+   * disables about half of the kinds in each run.
    */
   readonly everyKind?: boolean
   /**
@@ -51,8 +51,8 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
   const allowed = (options.kinds ?? DEFAULT_KINDS).filter(
     (kind) => options.clientsCache === true || !FAULTS_OF_CACHES.includes(kind),
   )
-  // A few runs are calm: they have no faults. In the others, each kind of fault is switched on by its own
-  // rng, so that leaving one kind out does not change the others.
+  // A few runs are calm: they have no faults. In the others, each kind of fault has its own rng that decides
+  // whether it is enabled. So excluding one kind does not change which other kinds are enabled.
   const calm = rng.chance(0.04) && options.everyKind !== true
   const drawn = allowed.filter((kind) => !calm && rng.fork(`on ${kind}`).chance(0.5))
   const kinds =
@@ -70,16 +70,17 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
 }
 
 /**
- * Probability of keeping a drawn fault that destroys the coordinators' data. It is small, because the
- * coordinators' own guarantees cannot be checked in such a run. It does not apply if the caller has named the
- * kinds of faults.
+ * If a fault that destroys the coordinators' data is drawn for a run, it is kept only with this probability.
+ * The reason: such a run cannot check the coordinators' own guarantees. The probability does not apply if the
+ * caller has named the kinds of faults.
  */
 const LOSS_SHARE = 1 / 6
 
 /**
  * Removes kinds of faults that must not occur in the same run. At most one kind may destroy the coordinators'
- * data. Such a kind also excludes changes of the session timeout: a lease could then outlast the timeout in
- * the restored data, and the simulated operator does not wait for that (OPERATIONS, Settings).
+ * data. A run with such a kind must not change the session timeout either. A lease could then last longer
+ * than the timeout in the restored data, and the simulated operator does not wait for leases to expire
+ * (OPERATIONS, Settings).
  */
 function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
   const losses = drawn.filter((kind) => LOSSES_OF_THE_TREE.includes(kind))
@@ -130,8 +131,8 @@ function drawKind(context: DrawContext, kind: FaultKind): FaultAction[] {
   const [often, rarely] = GAPS[kind]
   const gapMs = rng.scale(often, rarely)
   const actions: FaultAction[] = []
-  // In half of the runs the cluster is formed before faults begin. The end of each run is left free for
-  // healing.
+  // In half of the runs, faults begin only after the cluster has had time to start. No faults are scheduled
+  // near the end of a run, which leaves time for recovery.
   let atMs = rng.chance(0.5) ? 0 : Math.min(3_000, durationMs * 0.1)
   for (;;) {
     atMs += -Math.log(1 - rng.fraction()) * gapMs
@@ -285,8 +286,8 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'bit-rot': (context) => ({
     type: 'bit-rot',
     target: context.rng.chance(0.8) ? anyServer(context) : inEnsemble(context),
-    // The server must stay down long enough to be replaced in its chains. Otherwise its disk must not be
-    // lost, and the fault is skipped.
+    // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
+    // may still need its disk, so the corruption would be skipped.
     downMs: forMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
   }),
   'clock-rate': (context) => ({
@@ -379,14 +380,17 @@ function moveHead({ rng, chains, servers }: DrawContext): Fault {
   const target: Target = rng.chance(0.8)
     ? { role: rng.pick(['middle', 'tail'] as const), chain }
     : { role: 'process', name: rng.pick(servers) }
-  // While a head hands its position to another member, it pauses writes for one second. Cut it off for longer
-  // than that, so that it may resume although the chain already has a new head.
+  // While a head hands its position to another member, it pauses writes for one second. Cut the old head off
+  // for longer than that, so that it may resume writes although the chain already has a new head.
   const cut = rng.chance(0.4) && { cutMs: 1_200 + rng.below(800) }
   const crash = rng.chance(0.2) && { crashes: { role: rng.pick(['head', 'middle', 'tail'] as const), chain } }
   return { type: 'move-head', target, chain, ...cut, ...crash }
 }
 
-/** Prefers the tail, because all other replicas query it. */
+/**
+ * Draws the server to remove from its chains. Prefers the tail, because all other replicas send their version
+ * queries to it.
+ */
 const whomToDrain = (context: DrawContext): Target =>
   context.rng.chance(0.6) ? inChain(context, 'tail') : anyServer(context)
 

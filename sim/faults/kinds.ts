@@ -55,8 +55,8 @@ export const BEYOND_PROMISES: readonly FaultKind[] = ['drift-beyond', 'override'
 export const FAULTS_OF_CACHES: readonly FaultKind[] = ['client-pause', 'client-clock']
 
 /**
- * Kinds that change the members of a chain, or lose a member's disk. A quorum with fixed members cannot
- * survive them.
+ * Kinds of faults that change the members of a chain, or lose a member's disk. The quorum protocol has fixed
+ * members, so it cannot survive them.
  */
 export const CHANGES_OF_MEMBERS: readonly FaultKind[] = [
   'operator',
@@ -80,8 +80,8 @@ export const MOVES_OF_SLOTS: readonly FaultKind[] = ['slot-moves', 'scale-chains
 export const LOSSES_OF_THE_TREE: readonly FaultKind[] = ['coordinators-emptied', 'coordinators-restored']
 
 /**
- * Kinds that may still happen after the coordinators were restored from an old copy: see
- * `allServersAreThere`.
+ * Kinds of faults that may still be injected after the coordinators were restored from an old backup (see
+ * `allServersAreThere`).
  */
 export const AFTER_AN_OLD_COPY: readonly FaultKind[] = [
   'pause',

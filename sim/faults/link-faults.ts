@@ -1,7 +1,8 @@
 import type { Network } from '../kernel/network.ts'
 
 /**
- * Tracks overlapping cuts and delays. A link between two processes recovers when the last of them has ended.
+ * Tracks network cuts and delays, which may overlap. A link between two processes recovers only when all its
+ * faults have ended.
  */
 export class LinkFaults {
   readonly #network: Network

@@ -17,14 +17,14 @@ import { allServersAreThere, leaderOf, mayLose, resolve } from './targets.ts'
 /** Interval at which the simulated operator checks whether a disk may be wiped. */
 const OPERATOR_MS = 200
 /**
- * Some faults target a replica while it waits for the tail's reply to a version query. That state is brief,
- * so the fault looks for it at this interval, for at most `ASKER_WITHIN_MS`.
+ * Some faults target a replica that is waiting for the tail's reply to a version query. The wait is brief, so
+ * the fault injector polls for such a replica at this interval, for at most `ASKER_WITHIN_MS`.
  */
 const ASKER_MS = 0.5
 const ASKER_WITHIN_MS = 2_000
 /**
- * How often an `ambush` fault checks whether some process has the role that it waits for, such as a role in a
- * slot move. A move lasts longer than a version query, so this interval is longer than `ASKER_MS`.
+ * An `ambush` fault waits until some process has a given role, for example in a slot move. This is its poll
+ * interval. It is longer than `ASKER_MS`, because a slot move lasts longer than a version query.
  */
 const AMBUSH_MS = 10
 
@@ -88,15 +88,15 @@ export class Nemesis {
     else this.#act(fault)
   }
 
-  /** True when everything that `heal` has begun is done. */
+  /** True once all repairs that `heal` has started are complete. */
   get healed(): boolean {
     return this.#healing && this.#rotten.size === 0 && this.#downUntilUs.size === 0
   }
 
   /**
    * Ends all faults: links work, disks have space and normal speed, processes run, and no server is drained.
-   * Clock rates within the bound stay, and the others are reset to 1. Corrupt disks are wiped as soon as that
-   * is safe (see `healed`). From now on the cluster must make progress.
+   * A clock that drifts more than leases tolerate is reset to the rate 1. Corrupt disks are wiped as soon as
+   * that is safe (see `healed`). From now on the cluster must make progress.
    */
   heal(): void {
     if (this.#healing) return
@@ -107,8 +107,8 @@ export class Nemesis {
     this.#links.end()
     this.#cluster.harshRaft(null)
     this.#cluster.giveAddressesAway(false)
-    // End the drain (removal from the chains) of every server. Coordinators that were restored from an old
-    // backup may still list a drain that had already ended.
+    // Cancel the drain (removal from the chains) of every server, not only the active drains. Coordinators
+    // that were restored from an old backup may still list a drain that had already ended.
     for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
     this.#cluster.scale(null)
     const beyond = this.#plan.kinds.includes('drift-beyond')
@@ -129,7 +129,7 @@ export class Nemesis {
     this.#emptyRottenDisks()
   }
 
-  /** All processes, in an order that never depends on what has happened. */
+  /** The names of all processes, in a fixed order that does not depend on the events of the run. */
   #everybody(): string[] {
     const { view, clients } = this.#cluster
     return [...view.coordinators.map(({ name }) => name), ...view.servers.map(({ name }) => name), ...clients]
@@ -279,7 +279,10 @@ export class Nemesis {
     }
   }
 
-  /** Applies a fault for `forMs`. If faults on the same target overlap, only the last to end calls `end`. */
+  /**
+   * Keeps a fault active for `forMs`, and then calls `end`. If faults on the same target overlap, `end` is
+   * called only when the last of them is over.
+   */
   #hold(holds: Map<string, number>, name: string, forMs: number, end: () => void): void {
     holds.set(name, (holds.get(name) ?? 0) + 1)
     this.#after(forMs, () => {
@@ -437,7 +440,8 @@ export class Nemesis {
   }
 
   /**
-   * Fills a disk. The process handles that by itself, and rejoins after space is freed and it is restarted.
+   * Fills a process's disk. The process must cope with the failed writes itself. Later the space is freed and
+   * the process is restarted, so that it rejoins.
    */
   #fullDisk(name: string, { forMs, downMs }: Extract<Fault, { type: 'full-disk' }>): void {
     const disk = this.#cluster.disk(name)
@@ -484,8 +488,8 @@ export class Nemesis {
   }
 
   /**
-   * Wipes corrupt disks after the faults have ended. A server's disk is wiped at once. A coordinator's is
-   * wiped when all other coordinators are up and have a leader (see `mayLose`).
+   * Wipes corrupt disks after the faults have ended. A data server's disk is wiped immediately. A
+   * coordinator's disk is wiped when all other coordinators are up and have a leader (see `mayLose`).
    */
   #emptyRottenDisks(): void {
     for (const name of [...this.#rotten]) {

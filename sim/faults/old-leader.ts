@@ -18,8 +18,8 @@ interface OldLeaderTools {
 }
 
 /**
- * Poll interval of the scenario. It is shorter than a message's latency, so that the first message of a new
- * leader can still be blocked.
+ * Poll interval of the scenario. It is shorter than the network latency, so that the scenario can cut a new
+ * leader off before its first message arrives.
  */
 const LOOK_MS = 0.2
 const TAIL_WITHIN_MS = 600

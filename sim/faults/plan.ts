@@ -10,7 +10,7 @@ import { ALL_KINDS, LOSSES_OF_THE_TREE } from './kinds.ts'
 /** A process, named directly or by its role at the moment when the fault strikes. */
 const target = v.variant('role', [
   v.object({ role: v.literal('process'), name: text }),
-  // Positions in the newest configuration of this chain. If no server has the position, the fault is skipped.
+  // The server at this position in the chain's newest configuration. If there is none, the fault is skipped.
   v.object({ role: v.literal('head'), chain: text }),
   v.object({ role: v.literal('middle'), chain: text }),
   v.object({ role: v.literal('tail'), chain: text }),
@@ -42,7 +42,7 @@ const shape = v.variant('type', [
   // One process is cut off from all coordinators, but still reaches everything else. It may then be removed
   // from its chain without knowing it, which is why leases exist.
   v.object({ type: v.literal('control'), target }),
-  // Two sides that see each other through one process only.
+  // The processes are split into two sides, and only the process `over` can reach both.
   v.object({ type: v.literal('bridge'), over: target, share, order: count }),
 ])
 export type PartitionShape = Parsed<typeof shape>
@@ -50,9 +50,12 @@ export type PartitionShape = Parsed<typeof shape>
 /** The shares of messages between coordinators that are duplicated, delayed or lost. See `HarshModel`. */
 const harsh = v.object({ duplicate: share, late: share, lateUs: amount, lose: share })
 
-/** One fault. A lasting fault carries its own duration, so that each action can be removed independently. */
+/**
+ * One fault. A fault that lasts includes its duration, instead of being ended by a second action. So any
+ * single action can be removed from a plan.
+ */
 const fault = v.variant('type', [
-  // All targets crash at the same moment, and each starts again after its own time.
+  // All targets crash at the same moment. Each restarts after its own delay in `downMs`.
   v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(amount) }),
   v.object({ type: v.literal('power-cut'), downMs: amount, spreadMs: amount }),
   v.object({ type: v.literal('pause'), target, forMs: amount }),
@@ -69,7 +72,7 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('coordinator-outage'), downMs: amount }),
   v.object({ type: v.literal('other-coordinators'), forMs: amount }),
   v.object({ type: v.literal('coordinators-emptied'), downMs: amount }),
-  // The coordinators' disks are copied now, and the copy is restored after this time.
+  // The coordinators' disks are backed up now, and the backup is restored after `copyAgeMs`.
   v.object({ type: v.literal('coordinators-restored'), copyAgeMs: amount, downMs: amount }),
   v.object({ type: v.literal('harsh-raft'), model: harsh, forMs: amount }),
   // A scripted scenario in which a Raft leader is cut off and later returns (see `OldLeader`). `tail`: the

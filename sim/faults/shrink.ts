@@ -58,7 +58,10 @@ class Trial {
     return this.runs >= this.#runsMax
   }
 
-  /** Tries the best plan with these changes. Where it still fails, it becomes the best one. */
+  /**
+   * Runs the smallest failing plan so far with these changes. If the run still fails, the changed plan
+   * replaces it.
+   */
   async with(changes: Partial<FaultPlan>): Promise<boolean> {
     if (this.over || this.best.actions.length === 0) return false
     this.runs++
@@ -69,7 +72,10 @@ class Trial {
   }
 }
 
-/** Tries to remove each of n parts of the actions (ddmin). If every part is needed, it doubles n. */
+/**
+ * Splits the plan's actions into n parts, and tries to remove each part (the ddmin algorithm). If the failure
+ * needs every part, it doubles n.
+ */
 async function dropActions(trial: Trial): Promise<void> {
   let parts = 1
   while (trial.best.actions.length > 0 && !trial.over) {
@@ -87,8 +93,8 @@ async function dropActions(trial: Trial): Promise<void> {
 }
 
 /**
- * Halves the duration as long as the plan fails, then removes a tenth at a time. Actions after the end are
- * dropped.
+ * Shortens the run as long as it still fails: first by half at a time, then by a tenth. Actions after the new
+ * end are dropped.
  */
 async function shorten(trial: Trial): Promise<void> {
   for (const share of [0.5, 0.9]) {

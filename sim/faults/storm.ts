@@ -5,8 +5,8 @@ import type { Environment, Fault, FaultAction, FaultPlan, Target } from './plan.
 
 /**
  * Draws an election storm: a run with only coordinators and their clients, and several faults per election.
- * Leaders then fail with uncommitted entries of different lengths and terms, and come back. In a normal run,
- * elections are rare and uncommitted entries are rarer.
+ * Leaders then fail and return while their logs end in different uncommitted entries. Normal runs hardly test
+ * this, because they have few elections.
  */
 export function drawStorm(rng: Rng, options: DrawOptions): FaultPlan {
   const context: DrawContext = {

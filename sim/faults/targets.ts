@@ -71,10 +71,14 @@ function memberAt(
 }
 
 /**
- * Whether an old backup of the coordinators' disks may be restored now. That requires all data servers to be
- * present (docs/OPERATIONS.md, Data directories). The backup brings back old sessions and members, so a
- * server that was removed since then, and does not know it, would get its lease back. And an absent server
- * may be the only one with the newest data. Presence is judged by a valid lease, because a tree may be stale.
+ * Whether an old backup of the coordinators' disks may be restored now. All data servers must be present for
+ * that (docs/OPERATIONS.md, Data directories), for two reasons:
+ * - The backup brings back old sessions and members. A server that was removed since then, and does not know
+ *   it, would get its lease back.
+ * - An absent server may be the only one with the newest data.
+ *
+ * A server counts as present if it has a valid lease. The coordinators' tree is not used, because it may be
+ * stale.
  */
 export function allServersAreThere(cluster: FaultTarget): boolean {
   const { view } = cluster
@@ -93,12 +97,12 @@ export function allServersAreThere(cluster: FaultTarget): boolean {
  * data:
  *
  * - A stopped server's disk may be lost once no configuration lists the server. The serving members then hold
- *   all committed entries. While it is listed, its session outlives it, so it could become the last serving
- *   member although its disk is gone. Only one such disk may be lost at a time.
- * - A coordinator's disk may be lost while no other one is corrupt. The coordinator stays down until the
- *   faults are over, and its disk is wiped only when all others are up and have a leader. A member with an
- *   empty disk has forgotten what it acknowledged, and might elect a leader that lacks it
- *   (docs/OPERATIONS.md, Losing coordinators).
+ *   all committed entries. Before that, the server's session may still be valid, so it could become the last
+ *   serving member although its disk is gone. Only one server's disk may be lost at a time.
+ * - A coordinator's disk may be lost while no other coordinator's disk is corrupt. The coordinator stays down
+ *   until the faults are over, and its disk is wiped only when all others are up and have a leader. The
+ *   reason: with an empty disk it has forgotten the entries that it acknowledged, and might elect a leader
+ *   that lacks them (docs/OPERATIONS.md, Losing coordinators).
  */
 export function mayLose(cluster: FaultTarget, name: string, rotten: ReadonlySet<string>): boolean {
   const { coordinators, servers } = cluster.view

@@ -55,12 +55,12 @@ interface End {
   sent: number
   /** Number of the last message that was delivered to the process. */
   received: number
-  /** Messages that arrived before one that was sent earlier. */
+  /** Messages that arrived out of order. They wait for an earlier message that is still missing. */
   readonly early: Map<number, Parcel>
   closed: boolean
   /**
-   * Number of messages at the front of `coming` that are overdue. Their arrival time passed while a user of
-   * the teaching page held the first of them back.
+   * Number of overdue messages at the front of `coming`. They should have arrived already, but a user of the
+   * teaching page was holding the first of them back.
    */
   missed: number
   /** Number of scheduled arrivals to ignore, because their messages were already delivered early. */
@@ -83,8 +83,8 @@ export class Connection {
   #opened = false
   #broken = false
   /**
-   * Changes whenever a network cut begins or ends. A timeout compares it, to ignore itself if its cut is
-   * over.
+   * Changes whenever a network cut begins or ends. The timeout of a cut does nothing if this number has
+   * changed since the timeout was started.
    */
   #cutNumber = 0
 
@@ -179,7 +179,7 @@ export class Connection {
     this.#cutNumber++
     this.#sendHeld(this.#near)
     if (this.#far !== null) this.#sendHeld(this.#far)
-    // If one end closed the link during the network cut, the other end could not be told. Tell it now.
+    // If one end closed the link during the network cut, the other end could not be notified. Notify it now.
     for (const end of [this.#near, this.#far]) if (end?.closed) this.#endOther(end, 'reset', true)
   }
 
@@ -345,7 +345,7 @@ export class Connection {
     })
   }
 
-  /** Delivers a message and all that were sent before it, so that the order holds. */
+  /** Delivers the message at `index` and all earlier ones, so that messages still arrive in order. */
   #deliverUpTo(to: End, index: number): void {
     for (let i = 0; i <= index && !this.#broken && !to.closed; i++) {
       const first = to.coming[0]

@@ -1,6 +1,6 @@
 /**
- * A log with an unsynced end. A crash keeps the synced records and any prefix of the rest. Positions count
- * from 1, and include records that were dropped from the front.
+ * A log whose newest records may not be synced yet. A crash keeps the synced records and any prefix of the
+ * rest. Positions count from 1, and do not change when old records are dropped.
  */
 export class ForgetfulLog<Record> {
   #records: Record[] = []

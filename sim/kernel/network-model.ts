@@ -1,8 +1,11 @@
-/** Times of a network, in microseconds. They are drawn anew for every run. */
+/** The latencies and timeouts of a network, in microseconds. They are drawn anew for every run. */
 export interface NetworkModel {
   /** Range of the one-way latency of most messages. */
   readonly latencyUs: readonly [number, number]
-  /** This share of messages takes up to ten times as long. Messages behind them on the same link wait. */
+  /**
+   * This share of messages takes up to ten times the usual latency. Later messages on the same link wait for
+   * them.
+   */
   readonly slowShare: number
   /**
    * Range of the time after which a cut link breaks. Until then messages wait, and arrive if the cut heals.

@@ -92,7 +92,7 @@ export class Network {
     else this.#slow.set(`${a}>${b}`, factor)
   }
 
-  /** Breaks every link between the two now. New links can be made at once. */
+  /** Breaks every connection between the processes `a` and `b`. They can reconnect immediately. */
   break(a: string, b: string): void {
     for (const connection of [...this.#connections]) if (connection.joins(a, b)) connection.break('reset')
   }

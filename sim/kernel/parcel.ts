@@ -4,7 +4,7 @@
 
 /** One message on a link. */
 export interface Parcel {
-  /** Number among all messages of a network. */
+  /** An id that is unique among all messages of the network. */
   readonly id: number
   /** The sequence number of the message among those that its sender has sent on this link. */
   readonly number: number
@@ -13,8 +13,8 @@ export interface Parcel {
   /** Scheduled time of arrival, or -1 if the message has not left yet. */
   dueUs: number
   /**
-   * Counts how often a user has changed this message by hand. A timer from an earlier manual delay compares
-   * it, to see that it is outdated.
+   * Counts how often a user has changed this message by hand. The timer of a manual delay does nothing if
+   * this count has changed since the timer was started.
    */
   stops: number
   /** True while the user holds the message. All later messages on the link wait too. */

@@ -57,8 +57,8 @@ export class SimProcess {
   readonly #iterationUs: number
   #iterationEnds: (() => void)[] = []
   /**
-   * True while the process runs an action. If `iterationUs` is 0, the event-loop iteration ends right after
-   * that action.
+   * True while the process runs a callback (an action). If `iterationUs` is 0, the event-loop iteration ends
+   * as soon as that callback returns.
    */
   #acting = false
 
@@ -147,7 +147,10 @@ export class SimProcess {
     return fromUs
   }
 
-  /** Keeps the network card busy for this long, after its other messages. @returns when it is done. */
+  /**
+   * Keeps the network card busy for this long, after it has sent its earlier messages. @returns the time at
+   * which the card is free again.
+   */
   occupyCard(us: number): number {
     this.#cardBusyUntilUs = Math.max(this.#cardBusyUntilUs, this.kernel.scheduler.nowUs) + us
     return this.#cardBusyUntilUs
@@ -335,7 +338,8 @@ class ProcessTimer implements Timer {
   readonly #act = (): void => {
     if (this.#cancelled) return
     const { run, repeats, settles } = this.#options
-    // A process that was paused does not catch up: several missed ticks become one.
+    // If the process was paused, the ticks that it missed are not repeated. The timer fires only once for all
+    // of them.
     if (repeats) this.#pending = this.#plan()
     run()
     if (settles) this.#process.kernel.scheduler.promised()

@@ -17,7 +17,7 @@ export class Rng {
     let hash = this.#seed ^ 0x811c9dc5
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
     const forked = new Rng(hash)
-    forked.fraction() // discard one number, so that similar seeds diverge at once
+    forked.fraction() // discard the first number, which is similar for similar seeds
     return forked
   }
 

@@ -18,9 +18,9 @@ class Occurrence implements Timer {
 }
 
 /**
- * How many chained promise callbacks may run after an event, before virtual time advances. The number is
- * fixed, because portable JavaScript cannot tell when no callback is left. A longer chain continues after a
- * later event. That event is the same in every run, so runs stay deterministic.
+ * The longest chain of promise callbacks that may run after an event, before virtual time advances. A fixed
+ * limit is needed, because portable JavaScript cannot tell when no callback is left. A longer chain continues
+ * after a later event. That is always the same event for the same seed, so runs stay deterministic.
  */
 const HOPS = 64
 

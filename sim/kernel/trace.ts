@@ -16,7 +16,7 @@ export class Trace {
     this.#reader = reader
   }
 
-  /** Adds an event. `details` is called only where there is a reader. */
+  /** Adds an event to the trace. `details` is called only if a `TraceReader` is attached. */
   add(atUs: number, who: string, what: string, details?: () => string): void {
     this.#mix(atUs % 4294967296)
     this.#mix(this.#nameOf(who))
@@ -46,8 +46,8 @@ export class Trace {
   }
 
   /**
-   * Numbers names in order of first appearance. That is deterministic, and cheaper than hashing their
-   * letters.
+   * Gives each name a number, in order of first appearance. Hashing that number is deterministic, and cheaper
+   * than hashing the name's letters.
    */
   #nameOf(name: string): number {
     let number = this.#names.get(name)

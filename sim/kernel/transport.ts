@@ -43,8 +43,8 @@ export class HarshSwitch implements HarshModel {
   era = 0
 
   /**
-   * Drops all late messages and duplicates in flight. Raft tolerates them only while its members keep their
-   * disks, so this is called when the disks are replaced.
+   * Drops all delayed and duplicated messages in flight. Call it when coordinators' disks are replaced,
+   * because Raft tolerates such messages only if its members keep their disks.
    */
   dropLate(): void {
     this.era++

@@ -2,13 +2,14 @@ import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
 /**
- * Outgoing connections get ports from 32,768 upwards. So only another server can take a port in this range.
+ * The range of ports to choose from. The kernel gives outgoing connections ports from 32,768 upwards, so only
+ * a listening server can occupy a port in this range.
  */
 const [FIRST, LAST] = [10_000, 32_767]
 
 /**
- * Finds unused TCP ports. They stay reserved against all other callers of this function on the machine until
- * this process exits, so the servers may take their time to start.
+ * Finds unused TCP ports. No other caller of this function on the machine gets them until this process exits,
+ * so the servers need not bind them immediately.
  *
  * @throws if no free ports were found, for example because `host` is not an address of this machine.
  */

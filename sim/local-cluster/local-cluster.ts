@@ -35,8 +35,8 @@ export interface LocalClusterOptions {
   readonly entry: string
   readonly coordinators?: number
   /**
-   * An external ensemble that is already running, such as Apache ZooKeeper. Instead of coordinators, one
-   * manager `manager-1` is started.
+   * An external coordination service that is already running, such as Apache ZooKeeper. If given, no
+   * coordinators are started, only a chain manager named `manager-1`.
    */
   readonly ensemble?: { readonly addresses: readonly string[]; readonly tickMs: number }
   /** Puts each data server into its own zone, named after the server. Default: false. */
@@ -58,8 +58,8 @@ export interface LocalClusterOptions {
   readonly sessionTimeoutMs?: number
   readonly logLevel?: string
   /**
-   * Gives each server a Redis listener. With `cluster` it redirects clients for keys of other servers, and
-   * with `proxy` it serves those keys too. Default: none.
+   * Gives each server a Redis listener. If a request's key belongs to another server, the listener redirects
+   * the client (`cluster`) or forwards the request (`proxy`). Default: no listener.
    */
   readonly redis?: 'cluster' | 'proxy'
   /** Options that every process gets as `CATENARY_...` variables. Default: none. */
@@ -216,7 +216,10 @@ export class LocalCluster {
     )
   }
 
-  /** Whether every chain has `members` serving members, and all of these agree on the epoch and serve. */
+  /**
+   * Whether every chain has `members` serving members, and each of them itself reports the same epoch and
+   * that it serves.
+   */
   async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
     const statuses = await this.#serverStatuses()
     const known = newestConfigurations(statuses)
@@ -261,7 +264,10 @@ export class LocalCluster {
     return join(this.options.directory, name)
   }
 
-  /** Stops everything cleanly. Servers come first, so that they can close their sessions. */
+  /**
+   * Stops all processes gracefully. Data servers stop first, so that they can still close their sessions at
+   * the coordinators.
+   */
   async stop(): Promise<void> {
     await Promise.all(this.servers.map((server) => server.stop()))
     await Promise.all([...this.coordinators, ...this.managers].map((process) => process.stop()))

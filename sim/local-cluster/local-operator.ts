@@ -46,7 +46,7 @@ export class LocalOperator {
     await this.#insist(() => this.#client.ensurePath(BALANCE_ORDER_PATH))
   }
 
-  /** Waits until the manager has carried out all orders to move slots. */
+  /** Waits until the manager has completed all requested slot moves. */
   untilSlotsRest(): Promise<void> {
     return this.#until(
       'slots are still moving',

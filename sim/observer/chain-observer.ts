@@ -55,12 +55,14 @@ export class ChainObserver {
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     const chain = this.#chain(config.chain)
     checkSuccession(before, config, chain.overridden)
-    // Coordinators that were restored from a backup may commit the configuration that ends a slot move a
-    // second time. Do not compare the moved data then, because the old chain may have deleted its copy.
+    // Coordinators that were restored from a backup may repeat the configuration that ends a slot move. Do
+    // not compare the data of the two chains again, because the source chain may have deleted its copy by
+    // now.
     const isRepeated = JSON.stringify(chain.configs.get(config.epoch)) === JSON.stringify(config)
     chain.configs.set(config.epoch, config)
-    // Do not treat the removal as the newest configuration. Members that do not know of it yet keep working
-    // in the previous one. That is harmless, because the chain owns no keys.
+    // The configuration that removes a chain is not recorded as its newest one. Members that have not
+    // received it yet keep working in the previous configuration. That is harmless, because the chain owns no
+    // keys.
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
     if (!isRepeated) this.#checkMoved(before, config)
@@ -83,9 +85,9 @@ export class ChainObserver {
   }
 
   /**
-   * Called when the coordinators have expired an incarnation's session. A configuration may drop the server
-   * from now on, so its lease must have expired already (ARCHITECTURE §5). This check is stronger than
-   * waiting for a stale read, which needs a write and a reader at the wrong moment.
+   * Called when the coordinators have expired a server's session. Checks that the server's lease has already
+   * expired, because the server may now be removed from its chains (ARCHITECTURE §5). Checking only for stale
+   * reads would find fewer bugs, since those need a write and a read at just the wrong moment.
    */
   onServerExpired({ server, incarnation }: ServerRegistration): void {
     if (!this.#leasesHold) return
@@ -194,9 +196,9 @@ export class ChainObserver {
    */
   #checkBegins(chain: Chain, replica: Replica): void {
     const { log, self, config, incarnation } = replica
-    // A replica that the newest configuration has already removed may still receive its predecessor's data
-    // and begin to serve. That is harmless: it has no lease, and commits nothing that the other replicas
-    // lack.
+    // A joining replica may still receive its predecessor's data and begin to serve after the newest
+    // configuration has removed it. That is harmless: it has no lease, and it commits only entries that the
+    // other replicas have too.
     if (chain.newest !== null && sameIncarnation(chain.newest, { server: self, incarnation }) === null) return
     const alone = config?.members.filter(({ serving }) => serving).length === 1
     if (alone && (chain.overridden || !this.#sync)) {
@@ -229,9 +231,9 @@ export class ChainObserver {
       self,
       () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
     )
-    // A serving replica commits only entries that it has received, so `seen.got` can supply those that its
-    // log has trimmed. That is not true for a joining replica: its commit point may be ahead of its log,
-    // which may still hold entries that the chain has discarded.
+    // Entries that the replica has already trimmed from its log can be taken from `seen.got`, the entries
+    // that it received. Do that only for a serving replica. A joining replica's commit point may be ahead of
+    // its log, and that log may still hold entries that the chain has discarded.
     const got = replica.serving ? seen.got : null
     const from = Math.min(seen.commit, upTo)
     let first: Entry | null = null
@@ -308,7 +310,7 @@ export class ChainObserver {
     this.#checkServing(chain, newest, self)
   }
 
-  /** Whether a member of this epoch would keep the entry in a power cut, or no longer needs to keep it. */
+  /** Whether a member of this epoch has the entry on disk, or is no longer responsible for keeping it. */
   #survivesAt(chain: Chain, member: Member, entry: Entry, epoch: number): boolean {
     const { server, incarnation } = member
     const replica = chain.seen.get(server)?.replica
@@ -327,8 +329,8 @@ export class ChainObserver {
   }
 
   /**
-   * UpdatePropagation: every replica that serves in the newest configuration holds all committed entries,
-   * also those that an old epoch commits late.
+   * Checks the invariant UpdatePropagation: every replica that serves in the newest configuration holds all
+   * committed entries. That includes entries that a tail commits while it is still in an older epoch.
    */
   #checkServing(chain: Chain, newest: Entry, self: string): void {
     if (chain.newest === null) return
@@ -346,8 +348,8 @@ export class ChainObserver {
   }
 
   /**
-   * ReadUnderLease: an incarnation that the newest committed configuration has dropped answers no strong read
-   * locally.
+   * Checks the invariant ReadUnderLease: once a committed configuration has removed a replica, that replica
+   * answers no strong read locally.
    */
   #checkReads(chain: Chain, seen: Seen, replica: Replica): void {
     const { counters, query, self, incarnation } = replica
@@ -438,8 +440,9 @@ const wasTail = ({ config, incarnation }: Seen, self: string): boolean => {
 const holds = ({ log }: Replica, entry: Position): boolean => entry.seq < log.base.seq || log.has(entry)
 
 /**
- * Whether the replica has answered the reads that waited for this version query. That is so if they no longer
- * wait and the replica still serves. A replica that has stopped serving has refused them instead.
+ * Whether the replica has answered the reads that were waiting for this version query. It has if those reads
+ * are no longer waiting and the replica still serves. If it has stopped serving, it has refused the reads
+ * instead.
  */
 function tookAnswer(replica: Replica, query: Query): boolean {
   const [read] = query.reads

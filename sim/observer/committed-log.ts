@@ -30,7 +30,9 @@ export class CommittedLog {
     return this.#entries[seq - 1] ?? null
   }
 
-  /** Adds the next entry. ExactlyOnce: no request of a session is in the history twice. */
+  /**
+   * Appends the next committed entry. Checks the invariant ExactlyOnce: no client request is committed twice.
+   */
   push(entry: Entry, who: string): void {
     must(
       'CleanMeansCommitted',

@@ -81,9 +81,9 @@ export class Observer {
   }
 
   /**
-   * Checks all processes. Call it after each event of the scheduler, which is almost free if nothing has
-   * changed. A delayed call could report a false violation, because it would judge a read by a configuration
-   * that was committed after the read.
+   * Checks all processes. Call it after each event of the scheduler; it is almost free if nothing has
+   * changed. A delayed call could report a false violation, because it would check a read against a
+   * configuration that was committed after the read.
    */
   lookAll(): void {
     for (const coordinator of this.#view.coordinators) {
@@ -131,9 +131,9 @@ export class Observer {
   }
 
   /**
-   * Called when all coordinators have lost their committed entries after the first `kept`. `remembered`
-   * returns the newest configuration of a chain that any data server knows; the chain's history continues
-   * from there.
+   * Called when all coordinators have lost data, and keep only their first `kept` committed entries.
+   * `remembered` returns the newest configuration of a chain that any data server knows. The chain's history
+   * continues from that configuration.
    */
   coordinatorsSetBack(kept: number, remembered: (chain: string) => ChainConfig | null): void {
     const entries = this.raft.committed.slice(0, kept)

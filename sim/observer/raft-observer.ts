@@ -40,7 +40,7 @@ export class RaftObserver {
   readonly #view: ClusterView
   readonly #seen = new Map<string, Seen>()
   readonly #leaders = new Map<number, string>()
-  /** The first entry that was seen in any log, by its index and term. */
+  /** For each index and term, the first entry with them that the observer saw in any member's log. */
   readonly #known = new Map<number, Map<number, HeldEntry>>()
   /** `#committed[i]` has index i + 1. */
   readonly #committed: CommittedEntry[]
@@ -110,8 +110,8 @@ export class RaftObserver {
   }
 
   /**
-   * Within one incarnation the term never decreases, and the vote in a term never changes. A restart may lose
-   * a vote that was never sent.
+   * Checks that a member's term never decreases and that its vote in a term never changes. This holds only
+   * between two restarts, because a crash may lose a vote that was never sent.
    */
   #checkPromises(name: string, seen: Seen, raft: Raft): void {
     must('ElectionSafety', raft.term >= seen.term, name, () => `term ${raft.term} after term ${seen.term}`)
@@ -216,7 +216,7 @@ export class RaftObserver {
   }
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
-    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // its lost disk may have held it
+    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // the voter's wiped disk may have held the entry
     const view = this.#view.coordinators.find((one) => one.name === voter)
     const member = view?.raft ?? this.#seen.get(voter)?.raft
     return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)
@@ -238,8 +238,8 @@ export class RaftObserver {
 }
 
 /**
- * True if nothing relevant has changed, as after most events. A log that was truncated and regrown to the
- * same length in one step is detected by its last term.
+ * True if nothing that the observer checks has changed, which is the case after most events. The last entry's
+ * term is compared too, because one step may truncate a log and refill it to the same length.
  */
 const isUnchanged = (seen: Seen, raft: Raft): boolean =>
   seen.raft === raft &&

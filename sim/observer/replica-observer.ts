@@ -22,8 +22,8 @@ interface Seen {
   servesBy: ChainConfig | null
   servesAs: number
   /**
-   * A lower bound on the last seq that this replica held when it set up its current link to its successor.
-   * The successor must hold that much before it serves.
+   * When this replica set up its current link to its successor, its log reached at least this seq. The
+   * successor must hold the entries up to this seq before it serves.
    */
   heldAtLink: number
 }
@@ -37,8 +37,9 @@ interface Known {
 }
 
 /**
- * Checks the chain's rules at the moment when a replica breaks them. Waiting for a wrong read would miss many
- * violations: it needs a write, a reader and a second fault at the right moment.
+ * Detects a broken protocol rule at the moment when a replica breaks it. Checking only the results of reads
+ * would miss many violations, because a wrong result also needs a write, a read and a second fault at the
+ * right moment.
  */
 export class ReplicaObserver {
   readonly #view: ClusterView
@@ -74,8 +75,9 @@ export class ReplicaObserver {
   }
 
   /**
-   * Checks the invariant ReadUnderLease when a server registers with a new coordinator session. No lease of
-   * the old session may remain, and no permission for a client to cache a key (delegation).
+   * Checks the invariant ReadUnderLease when a server registers with a new coordinator session. The server
+   * must have dropped all leases of the old session, and all delegations (permissions for clients to cache a
+   * key).
    */
   onServerMoved(server: string): void {
     const view = this.#view.servers.find(({ name }) => name === server)
@@ -92,8 +94,8 @@ export class ReplicaObserver {
   }
 
   /**
-   * ReadUnderLease: a replica must have stopped answering before a configuration drops it, because its lease
-   * has expired or because it was asked to leave.
+   * Checks the invariant ReadUnderLease: a replica must stop answering reads before a configuration removes
+   * it. Either its lease must have expired, or it must have been asked to leave.
    */
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     if (before === null || !this.#leasesHold || this.#overridden.has(config.chain)) return
@@ -142,9 +144,9 @@ export class ReplicaObserver {
   }
 
   /**
-   * Checks the invariant ReadUnderLease for a renewed lease. The lease must count from the moment when the
-   * renewal was sent, not from its later commit. So it expires before the coordinators can expire the session
-   * (ARCHITECTURE §5). A renewal must not give a lease to a server whose session has already expired.
+   * Checks the invariant ReadUnderLease for a renewed lease. The lease must start when the server sent the
+   * renewal, not when the coordinators committed it. That makes the lease expire before the session can
+   * (ARCHITECTURE §5). A server whose session has already expired must get no lease.
    */
   #checkLease(server: ServerView, seen: Seen, replica: Replica): void {
     seen.leaseUntil = replica.leaseUntil
@@ -212,10 +214,10 @@ export class ReplicaObserver {
   }
 
   /**
-   * Checks that a serving replica knows that all committed entries are durable, at itself and at all its
-   * predecessors (invariant CleanMeansCommitted). The reason: any serving replica may become the tail, and a
-   * new tail commits only what it knows to be durable. It must not commit less than the old tail has
-   * returned.
+   * Checks the invariant CleanMeansCommitted: a serving replica must know that every committed entry is
+   * durable, on its own disk and on those of its predecessors. Any serving replica may become the tail, and a
+   * new tail commits only entries that it knows to be durable. Its commit point must not be below the old
+   * tail's.
    */
   #checkHeir(replica: Replica): void {
     const { chain, self, incarnation } = replica

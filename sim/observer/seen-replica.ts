@@ -42,7 +42,7 @@ export const newSeen = (replica: Replica): Seen => ({
   linked: false,
 })
 
-/** True if nothing has changed that the observer must check, as after most events. */
+/** True if nothing that the observer checks has changed, which is the case after most events. */
 export const isUnchanged = (seen: Seen, replica: Replica): boolean =>
   seen.last === replica.log.last &&
   seen.commit === replica.log.commit.seq &&

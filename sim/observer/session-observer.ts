@@ -17,7 +17,10 @@ import type { WatchKind } from './tree-observer.ts'
 export interface TreeHistory {
   /** The zxid of the newest committed change. */
   readonly zxid: number
-  /** Zxid of the first change of this kind after `after`, or null. */
+  /**
+   * Returns the zxid of the first change after the zxid `after` that would fire a watch of this kind on
+   * `path`, or null.
+   */
   firstChange(kind: WatchKind, path: string, after: number): number | null
 }
 
@@ -43,7 +46,10 @@ export class SessionObserver {
   #zxid = 0
   /** Zxid of the newest successful setData. The writes of a session take effect in their order. */
   #written = 0
-  /** The zxid at which the oldest outstanding watch was set, by kind and path. */
+  /**
+   * For each kind of watch and each path, the zxid at which the client set its oldest watch that has not
+   * fired yet.
+   */
   readonly #watches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
   /** The watches of the previous connection. */
   #forgotten: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
@@ -126,7 +132,7 @@ export class SessionObserver {
   }
 
   /**
-   * Restarts the watches on these absent znodes at `zxid`, so that no event is expected for earlier changes.
+   * These watched znodes are still absent after a reconnect, so expect events only for changes after `zxid`.
    * Departs from the watch guarantee: if a znode was created and deleted again while the client was
    * disconnected, its watch does not fire. ZooKeeper behaves the same.
    */
@@ -135,8 +141,9 @@ export class SessionObserver {
   }
 
   /**
-   * Checks that a reconnecting client reports the newest zxid that its session has seen. With a lower one, a
-   * lagging coordinator would accept the session, and the client could read older data than before.
+   * Checks that a reconnecting client reports the newest zxid that its session has seen. If it reported a
+   * lower zxid, a lagging coordinator would accept the session, and the client could read older data than
+   * before.
    */
   offered(session: bigint, lastZxidSeen: number): void {
     if (session === 0n || session !== this.#session) return

@@ -22,7 +22,7 @@ const TEXT = new TextDecoder()
 export interface TreeListener {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
-  /** A session ended by its timeout, and with it this server's registration. */
+  /** Called when a data server's session has expired, which deletes the server's registration. */
   onServerExpired(registration: ServerRegistration): void
   /** A server's registration was written by a session with this timeout. */
   onServerRenewed?(server: string, sessionTimeoutMs: number): void
@@ -81,7 +81,10 @@ export class TreeObserver {
     return this.#configs.get(chain) ?? null
   }
 
-  /** Zxid of the first change of this kind after `after`, or null. */
+  /**
+   * Returns the zxid of the first change after the zxid `after` that would fire a watch of this kind on
+   * `path`, or null.
+   */
   firstChange(kind: WatchKind, path: string, after: number): number | null {
     const zxids = this.#changes[kind].get(path)
     if (zxids === undefined || (zxids.at(-1) ?? 0) <= after) return null
@@ -149,7 +152,7 @@ export class TreeObserver {
 
   #checkOwner(session: bigint, owner: Owner, who: string): void {
     const now = this.#owners.get(session)
-    if (now !== undefined && isSame(now.owner, owner)) return // a duplicate request of the current owner
+    if (now !== undefined && isSame(now.owner, owner)) return // this connection already owns the session
     const newest = now?.newest ?? new Map<number, number>()
     const before = newest.get(owner.member) ?? -1
     must(

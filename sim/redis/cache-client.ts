@@ -28,8 +28,8 @@ const READS_PER_ROUND = 2
 export class CacheClient extends ListeningClient {
   protected readonly rule = 'a cached key that changes is invalidated'
   /**
-   * An invalidation must arrive within this many answered pings. They take longer than 3 s, after which a
-   * server that has lost contact with the cluster must tell its clients to flush their caches.
+   * An invalidation must arrive before the server has answered this many pings. That takes longer than 3 s.
+   * After 3 s without contact with the cluster, a server must tell its clients to flush their caches.
    */
   protected readonly pingsMax = 11
   #cache: Cached[] = []

@@ -39,7 +39,10 @@ export abstract class RedisClient implements FurtherClient {
   }
 
   protected abstract round(): Promise<void>
-  /** Checks that everything works again after the faults. The run fails if this never ends. */
+  /**
+   * Checks that the client's requests succeed again after the faults. If this check never finishes, the run
+   * fails.
+   */
   protected abstract lastRound(): Promise<void>
   /** Sends the first requests of a new connection. */
   protected abstract greet(connection: RedisConnection): void

@@ -4,10 +4,7 @@ import { type Entry, emptyEntry, type Write } from '../../protocol/entry.ts'
 import { asSeq, type Key } from '../../protocol/ids.ts'
 import type { ModelKeys } from './model.ts'
 
-/**
- * A committed write of a key that is visible to clients. Writes of the store's internal keys are not
- * included.
- */
+/** A committed write of a key that clients can see, as opposed to one of the store's internal keys. */
 export interface KeyChange extends Write {
   readonly atUs: number
   readonly chain: string

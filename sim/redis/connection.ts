@@ -12,7 +12,7 @@ interface ConnectionOptions {
 }
 
 const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
-/** Share of the writes to a connection that arrive in two pieces. */
+/** Share of the socket writes whose bytes reach the server in two separate pieces. */
 const SPLIT_SHARE = 0.1
 
 /** A client's end of a Redis connection. */
@@ -45,8 +45,9 @@ export class RedisConnection {
   }
 
   /**
-   * Sends a request, batched with all others of this moment. `onReply` is called in wire order, so before any
-   * later push. It receives null if the connection closes first.
+   * Sends a request, in one batch with the other requests of this moment. `onReply` is called as soon as the
+   * reply is read, before any push message that follows it is handled. It receives null if the connection
+   * closes first.
    */
   send(words: Words, onReply: (reply: Reply | null) => void = () => {}): void {
     if (!this.isOpen) return onReply(null)

@@ -31,8 +31,8 @@ export class RedisContext {
   /** Names of the commands that were sent. */
   readonly sent = new Set<string>()
   /**
-   * Written values that a client wants to follow. Each maps to its first commit, or to null while it is not
-   * committed.
+   * Written values whose commit a client wants to know about. Each maps to the first commit that wrote it, or
+   * to null while it is not committed.
    */
   readonly commits = new Map<string, Commit | null>()
   readonly changeListeners: ((change: KeyChange) => void)[] = []

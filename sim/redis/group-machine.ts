@@ -1,6 +1,7 @@
 /**
- * The model of one group of keys, as the checker's search needs it. A key may expire at any moment near its
- * time, without an operation. So a state of the search is the set of all contents that the keys may have.
+ * The model of one group of keys, for the linearizability checker. The exact moment at which a key expires is
+ * unknown, and no operation marks it. So a state of the model is the set of all contents that the keys may
+ * have.
  */
 import { partIn, partsOf, rootOf } from '../../protocol/collections.ts'
 import type { Mutation, Versioned } from '../../protocol/commands.ts'
@@ -13,8 +14,8 @@ import { keysIn, type RedisOperation } from './operation.ts'
 type Content = ReadonlyMap<Key, Versioned>
 
 /**
- * A key may expire from `earliestUs` on. Every operation that is called after `latestUs` must find it
- * expired.
+ * The interval in which a key expires. It cannot expire before `earliestUs`, and every operation that is
+ * called after `latestUs` must find it expired.
  */
 interface ExpiryWindow {
   readonly earliestUs: number
@@ -110,8 +111,8 @@ export class GroupMachine implements Machine {
   }
 
   mayNotice(next: number, open: number): boolean {
-    // A later multi-key operation may observe several operations with an unknown outcome at once. So allow
-    // several of those in a row.
+    // Normally an operation with an unknown outcome is tried only just before an operation that can observe
+    // it. But a multi-key operation may observe several of them, so allow several in a row.
     if (this.#operations[next]?.outcome === 'open') return true
     return this.#keys[open]?.some((key) => this.#keys[next]?.includes(key)) ?? false
   }

@@ -114,7 +114,10 @@ export class KeyClient extends RedisClient {
     connection.close()
   }
 
-  /** Draws the keys of a request. A proxy also takes keys of two slots together, if one chain has both. */
+  /**
+   * Draws the hash tags for the keys of a request. A request to a proxy may mix keys of two slots, which the
+   * proxy accepts if one chain owns both.
+   */
   #targetIn({ database, tags }: RedisGroup, connection: RedisConnection, side: number): Target {
     if (!this.context.isProxy(connection.server)) return { database, tags: [tags[side] ?? ''] }
     return { database, tags: this.rng.chance(0.1) ? tags : [this.rng.pick(tags)] }
@@ -151,8 +154,8 @@ export class KeyClient extends RedisClient {
   }
 
   /**
-   * Reads a key under WATCH, and later sends a transaction. If the transaction runs, the key must be
-   * unchanged.
+   * Reads a key under WATCH, and later sends a transaction. Redis may run that transaction only if the key
+   * has not changed since the WATCH.
    */
   async #checkAndSet(connection: RedisConnection, side: number): Promise<void> {
     const group = this.#group

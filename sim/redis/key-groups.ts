@@ -36,9 +36,9 @@ const OPEN_MAX = 7
 const NAMES = ['a', 'b', 's', 'n']
 const TYPES = Object.keys(BY_TYPE) as (keyof typeof BY_TYPE)[]
 /**
- * The model replaces each short time to live with a unique number of seconds, its code (see `TimeToLive`).
- * Codes start at this value. So they are far above the run's real times to live, but still expire before the
- * year 2100.
+ * The clock of the reference model stands still, so the model replaces each short time to live with a unique
+ * number of seconds, its code (see `TimeToLive`). This is the first code. It is far above the run's real
+ * times to live, but a key with it still expires before the year 2100.
  */
 const FIRST_CODE = 1_000_000
 

@@ -6,7 +6,7 @@ import type { RedisConnection } from './connection.ts'
  * or a keyspace event.
  */
 export interface Debt {
-  /** Number of pings that the server has answered since the message became due. */
+  /** Number of pings that the server has answered since this notification became due. */
   pings: number
   readonly what: string
 }
@@ -20,9 +20,9 @@ export abstract class ListeningClient extends RedisClient {
   /** The rule that is violated if an expected message never arrives. */
   protected abstract readonly rule: string
   /**
-   * The deadline for an expected notification, as a number of answered pings. By then the server must have
-   * sent it, or have noticed that it cannot. Pings are counted instead of time, because they stop while the
-   * server is paused or cut off.
+   * An expected notification must arrive before the server has answered this many pings. By then the server
+   * must have sent it, or have noticed that it cannot. The deadline counts pings instead of time, so that it
+   * does not run while the server is paused or cut off.
    */
   protected abstract readonly pingsMax: number
   #connection: RedisConnection | null = null

@@ -14,7 +14,7 @@ import { isError, isRefusal, isUncertain, movedTo, type Reply, textsIn, type Wor
 const BULK = 1
 const BULK_KEYS = 60
 const THINK_MS = [100, 3_000] as const
-/** A scan is given up after this many pages that were refused. */
+/** The client gives a scan up after the server has refused this many of its requests. */
 const REFUSALS_MAX = 10
 const LOST_SLOTS = /^-ERR (invalid cursor|some slots have left)/
 
@@ -109,8 +109,8 @@ export class ScanClient extends RedisClient {
     const isProxy = this.context.isProxy(connection.server)
     const scope = isProxy ? this.#databaseScope(database) : this.#masterScope(connection.server)
     if (work === 'scan') return this.#scan(connection, scope)
-    // Send FLUSHDB only to proxies. On another server, it would also delete the keys whose histories are
-    // checked.
+    // Send FLUSHDB only to proxies. On a server that is not a proxy, it would also delete the keys whose
+    // histories are checked.
     if (work === 'flushdb' && !isProxy) return false
     const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
     if (reply === null) return false

@@ -23,15 +23,15 @@ interface OwedEvent extends Debt {
 export class Subscriber extends ListeningClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
   /**
-   * An expected event must arrive within this many answered pings. They take longer than 6 s, after which a
-   * server that has lost contact with the cluster must disconnect its subscribers.
+   * An expected event must arrive before the server has answered this many pings. That takes longer than 6 s.
+   * After 6 s without contact with the cluster, a server must disconnect its subscribers.
    */
   protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
   #subscribed: RedisConnection | null = null
   /**
-   * The hash slots for which the server published keyspace events when this client subscribed. It must keep
-   * publishing them, or close the connection.
+   * The hash slots whose keyspace events the server was publishing when this client subscribed. The server
+   * must keep publishing these events, or close the connection.
    */
   #slots: readonly SlotRange[] = []
   /** The events that are committed but not received yet, by channel, oldest first. */
@@ -69,9 +69,9 @@ export class Subscriber extends ListeningClient {
   }
 
   /**
-   * Returns the hash slots for which a server publishes keyspace events now. A proxy does so for all slots.
-   * Another server does so for the chains of which it is the head or, if there are none, for the chains in
-   * which it serves.
+   * Returns the hash slots whose keyspace events a server publishes now. A proxy publishes those of all
+   * slots. Any other server publishes those of the chains of which it is the head. If it is not a head, it
+   * publishes those of the chains in which it serves.
    */
   #reportedBy(name: string): readonly SlotRange[] {
     if (this.context.isProxy(name)) return [[0, SLOT_COUNT - 1]]

@@ -30,8 +30,8 @@ export function checkSuccession(before: ChainConfig | null, after: ChainConfig, 
   must('ServingNeverEmpty', servesOn || isReturn(before, after), who, words)
   for (const member of servingMembers(after)) {
     const was = sameIncarnation(before, member)
-    // A server may serve only if it was already a member in the previous epoch, in which its predecessor
-    // handed it the data. The exception is a lone member that returns after a restart.
+    // A server may serve only if it was already a member in the previous epoch, so that it could receive the
+    // data from its predecessor. The exception is a chain's only member that returns after a restart.
     must('HandoffBeforeServing', was !== null || (!servesOn && isReturn(before, after)), who, words)
   }
   const stayed = before.members.filter((member) => sameIncarnation(after, member) !== null)

@@ -35,7 +35,10 @@ export abstract class BareReplica<Store extends MemoryStore> implements Outbox {
   readonly log = new ChainLog()
   readonly store: Store
   incarnation = asIncarnation(0)
-  /** Number of flushes of the store to disk that the replica has requested and still waits for. */
+  /**
+   * The replica can ask for its store to be flushed to disk. This counts its requests that have not
+   * completed.
+   */
   flushes = 0
   readonly #options: BareOptions<Store>
   #core: Core | null = null

@@ -34,13 +34,15 @@ export class HeldEntries {
   }
 }
 
-/** The write-ahead log of one replica, for test worlds that decide themselves when a sync completes. */
+/** The write-ahead log of one replica, for tests that control when each disk sync completes. */
 export class ChainLog extends ForgetfulLog<LogRecord> {
   /** Position of the last record that was there when this incarnation began. */
   #incarnationStart = 0
   /** Positions of the `truncate` and `reset` records of this incarnation. */
   #rewrites: number[] = []
-  /** The last seq of the records that were dropped from the front. The store holds the state at that seq. */
+  /**
+   * The last seq among the old records that were dropped from the log. The store holds the state at that seq.
+   */
   droppedUpTo = 0
 
   get incarnationStart(): number {
@@ -82,7 +84,7 @@ export class ChainLog extends ForgetfulLog<LogRecord> {
 
   /**
    * Returns the event that tells the replica that its log is synced up to the record `upTo`. Returns null if
-   * no entry, truncation or reset was written up to there since the last start.
+   * the records since the last restart, up to `upTo`, include no entry, truncation or reset.
    */
   durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
     for (let at = upTo; at > this.#incarnationStart && at >= this.firstPosition; at--) {

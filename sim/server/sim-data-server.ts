@@ -106,8 +106,8 @@ interface ServerHooks {
    */
   onWrongVersion?(server: SimDataServer, wrong: unknown): void
   /**
-   * Called before each message of another server. The function that it returns is called after the message
-   * was handled.
+   * Called before the replica handles a message from another server. The function that it returns is called
+   * afterwards.
    */
   fence?(replica: Replica, message: ChainMessage): (() => void) | null
   /** Called between two messages that arrived together from another server. */
@@ -140,8 +140,8 @@ export class SimDataServer {
   #extension: ServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
   /**
-   * Violations that the observer has found in version replies that are not sent yet, by query (see
-   * `askedOf`). There can be several: after a pause, a process answers several version queries at once,
+   * Violations that the observer has found in version replies that are computed but not sent yet, by query
+   * (see `askedOf`). There can be several: after a pause, a process answers several version queries together,
    * perhaps in two epochs.
    */
   readonly #wrongVersions = new Map<string, unknown>()

@@ -90,8 +90,8 @@ export class SimStore extends ForgetfulStore implements DurableStore {
   }
 
   /**
-   * Writes all pending batches to the disk. If the disk fails, the promise never settles. Nothing needs it
-   * then, because the server has left its chains.
+   * Writes all pending batches to the disk. If the disk fails, the promise never settles. That is harmless,
+   * because a server with a failed disk leaves its chains.
    */
   async flush(): Promise<Position> {
     this.#disk.process.kernel.scheduler.promised()

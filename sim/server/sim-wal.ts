@@ -108,7 +108,7 @@ export class SimWal implements ServerWal, RecordWriter {
     this.#log.dropBefore(walPosition)
   }
 
-  /** A failed sync is never tried again. */
+  /** Reports a disk failure, and marks the log as failed. A failed sync is never retried. */
   #fail(error: Error): void {
     if (this.#failed) return
     this.#failed = true
@@ -155,7 +155,8 @@ export class DurableIndex {
   }
 
   /**
-   * Returns `entry` if the log has this exact entry, or `state` if the store holds a snapshot at or above it.
+   * Returns `entry` if the log has this exact entry, or `state` if the store holds a snapshot at the entry's
+   * seq or a later one.
    */
   holds(chain: ChainId, position: Position): 'entry' | 'state' | null {
     for (const next of this.#log.durableFrom(this.#read + 1)) {

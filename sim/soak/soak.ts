@@ -2,8 +2,8 @@ import { Worker } from 'node:worker_threads'
 import type { SeedReport, SeedTask } from './task.ts'
 
 /**
- * Almost everything that a run allocates is soon garbage. A larger young generation means that less of it is
- * copied.
+ * Memory settings of a worker thread. Almost all objects of a run are short-lived, so with a larger young
+ * generation the garbage collector copies fewer of them.
  */
 const LIMITS = { maxYoungGenerationSizeMb: 64 }
 

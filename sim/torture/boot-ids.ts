@@ -1,10 +1,10 @@
 /**
  * Gives each process its own Linux boot id, so that a simulated power cut can change it. The storage engine
- * LMDB needs that. If the boot id is unchanged after a crash, it trusts its newest commit. If the id has
- * changed, it trusts only flushed data.
+ * LMDB reads that id after a crash. If the id is unchanged, LMDB trusts its newest commit. If it has changed,
+ * LMDB trusts only flushed data.
  *
- * Each process runs in its own mount namespace for this. The disks of the other processes are unmounted
- * there, because the namespace would otherwise keep them mounted during their power cuts.
+ * To get its own id, each process runs in its own mount namespace. The disks of the other processes are
+ * unmounted there, because the namespace would otherwise keep them mounted during their power cuts.
  */
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'

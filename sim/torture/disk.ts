@@ -118,9 +118,9 @@ export class Disk {
   }
 
   /**
-   * Loses all unsynced data. Kill the disk's process first: no file may be open. A real kernel may already
-   * have written any part of the unsynced data, in any order. If `rng` is given, a random part is written
-   * first.
+   * Simulates a power cut, which loses the unsynced data. Kill the disk's process first: no file may be open.
+   * A real kernel may already have written any part of the unsynced data, in any order. To imitate that, a
+   * random part is written first if `rng` is given.
    */
   async cutPower(rng: Rng | null = null): Promise<void> {
     if (rng !== null) await this.#writeSome(rng)
@@ -129,8 +129,8 @@ export class Disk {
     for (let tries = 0; ; tries++) {
       await this.#mount()
       if (this.#isWell() || tries >= REMOUNTS_MAX) return
-      // The mount has returned the old file system, which is shut down. Another process that is just starting
-      // can keep it in use for some milliseconds. So unmount and try again.
+      // Linux has mounted the old, shut-down instance of the file system again, because it was still in use.
+      // Any process that is just starting can cause that for some milliseconds. So unmount and try again.
       await systemCommand('umount', [this.path])
       await sleep(50)
     }

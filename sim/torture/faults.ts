@@ -39,8 +39,8 @@ export type Target =
   | { readonly type: 'slots' | 'members' | 'manager' }
 
 /**
- * The processes from which a partition cuts its victim off. `processes` means all except the clients, which
- * can then still query the isolated server.
+ * Which processes the victim of a partition cannot reach. `processes` means all except the clients, so
+ * clients can still query the isolated server.
  */
 export type Side = 'peers' | 'coordinators' | 'servers' | 'clients' | 'processes' | 'everyone'
 /** `in`: packets to the victim vanish. `out`: packets from it vanish. */

@@ -53,8 +53,8 @@ export class Load {
   readonly #witnesses: (PinnedReader | RedisWitness)[] = []
 
   /**
-   * Starts the clients. Half of them write with sessions. There is also one reader for each server that reads
-   * only from that server, and two Redis clients if ioredis is installed.
+   * Starts the clients. Half of them write with sessions. Each server also gets one reader that uses no other
+   * server. Two Redis clients are added if ioredis is installed.
    */
   static async start(cluster: LocalCluster, options: LoadOptions): Promise<Load> {
     const load = new Load(cluster, options)
@@ -166,8 +166,8 @@ export class Load {
 
 /**
  * Lets the simulator's workload drive a real client. The client's engine reports an answer while it is still
- * handling an event. The answer is passed on only afterwards, because the workload may start the next
- * operation at once.
+ * handling an event. The answer is passed on only after that event, because the workload may start the next
+ * operation immediately.
  */
 const clientOver = (engine: Engine, name: string): WorkloadClient => ({
   process: { name, alive: true, incarnation: 1, timers: nodeTimers, note: () => {}, onCrash: () => {} },

@@ -70,9 +70,9 @@ export class Nemesis {
   }
 
   /**
-   * Resolves when every fault of the plan is healed. After a fault that stops many processes, the rest of the
-   * plan waits until they are up again; otherwise a busy machine would see nothing but starting processes.
-   * Faults that no longer fit into the duration are left out.
+   * Injects the faults of the plan, and resolves when all are healed. After a fault that stops many
+   * processes, the next fault waits until they are up again. Otherwise, on a busy machine, the processes
+   * would spend the whole run restarting. Faults that no longer fit into the duration are left out.
    *
    * @throws AbortError
    */
@@ -230,7 +230,8 @@ export class Nemesis {
   }
 
   /**
-   * Fills disks. A server whose disk is full leaves its chains until it restarts, so the healing restarts it.
+   * Fills the victims' disks. A server with a full disk leaves its chains until it restarts, so the returned
+   * function frees the space and restarts the server.
    */
   async #fillDisks(victims: readonly string[]): Promise<Heal> {
     const { disks } = this.#options.testbed

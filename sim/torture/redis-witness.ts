@@ -18,7 +18,9 @@ export class RedisWitness {
   readonly #ended: Promise<void>
   #stopped = false
 
-  /** Starts a Redis client, which begins to work at once. @throws if the package ioredis is not installed. */
+  /**
+   * Starts a Redis client, which begins to work immediately. @throws if the package ioredis is not installed.
+   */
   static async start(
     cluster: LocalCluster,
     name: string,

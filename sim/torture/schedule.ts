@@ -15,9 +15,9 @@ interface ScheduleOptions {
   readonly sessionTimeoutMs: number
 }
 
-/** Time before the first fault, so that there is data to lose. */
+/** Time before the first fault, so that the cluster already holds data that a bug could lose. */
 const CALM_MS = 1500
-/** Probability that a fault begins while the one before it lasts. */
+/** Probability that a fault begins while the previous fault is still active. */
 const OVERLAP = 0.35
 
 /** Plans faults in order of time. Every kind occurs once before any occurs twice. */
@@ -59,8 +59,8 @@ const drawMany = (rng: Rng): Target =>
   rng.pick<Target>([{ type: 'all-servers' }, { type: 'all-coordinators' }, { type: 'everything' }])
 
 /**
- * For the faults that are an operator's orders, such as a change of the number of chains: how to draw their
- * target.
+ * Functions that draw the target of a fault, for the faults that are operator commands, such as changing the
+ * number of chains.
  */
 const ORDERS: Partial<Record<FaultKind, (options: ScheduleOptions) => Target>> = {
   scale: ({ rng, servers }) => ({ type: 'chains', replicas: rng.between(1, servers) }),

@@ -28,8 +28,8 @@ interface TestbedOptions {
 }
 
 /**
- * Prepares what the wanted faults need, as far as this machine allows it. What the machine does not allow is
- * returned, not thrown.
+ * Prepares the networks and disks that the wanted faults need. It does not throw if this machine does not
+ * allow a fault, but lists that fault in `refused`.
  */
 export async function prepareTestbed(options: TestbedOptions): Promise<Testbed> {
   const refused = new Map<FaultKind, string>()

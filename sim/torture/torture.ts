@@ -28,8 +28,8 @@ export interface TortureOptions {
   readonly durationMs: number
   readonly seed: number
   /**
-   * The faults to use, or null for all that this machine allows. A named fault that it does not allow is an
-   * error.
+   * The faults to inject, or null for all that this machine allows. It is an error to name a fault that the
+   * machine does not allow.
    */
   readonly faults: readonly FaultKind[] | null
   readonly clients: number
@@ -43,7 +43,7 @@ export interface TortureOptions {
    */
   readonly data: string | null
   /**
-   * Directory for the history. Null: the history is written only where something is wrong, to a temporary
+   * Directory for the history. If null, the history is written only if something is wrong, and to a temporary
    * directory.
    */
   readonly out: string | null

@@ -10,8 +10,9 @@ const LABEL_MAX = 48
 const GAP = 12
 
 /**
- * Selects the operations to display: those that cause the failure, and those nearest in time to the last of
- * them. If none is marked as a cause, it selects the end of the order that the checker found.
+ * Selects the operations to display: those that cause the failure, and the operations nearest in time to the
+ * last cause. If no operation is marked as a cause, it selects the last operations of the order that the
+ * checker found.
  */
 export function excerptOf(steps: readonly Step[]): readonly Step[] {
   const focus =
@@ -27,15 +28,17 @@ export function excerptOf(steps: readonly Step[]): readonly Step[] {
 }
 
 /**
- * Gives each call and each answer a position in pixels. Only the order of the events is kept, because nothing
- * else matters for linearizability. A call is moved right until it clears the previous label of its client.
+ * Gives each call and each answer a position in pixels. Positions show only the order of the events, not
+ * their times, because only the order matters for linearizability. A call is moved right until it no longer
+ * overlaps the previous label of its client.
  */
 export function spaced(steps: readonly Step[]): { operations: ChartOperation[]; width: number } {
   const moments = steps.flatMap((step) => [
     { step, time: step.operation.call, isCall: true },
     { step, time: step.operation.return, isCall: false },
   ])
-  // At equal times the call comes first: the checker takes such operations as overlapping.
+  // At equal times, sort a call before an answer, because the checker treats the two operations as
+  // overlapping.
   const inOrder = moments
     .filter(({ time }) => time !== Infinity)
     .sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall))

@@ -1,6 +1,9 @@
 import { escapeHtml } from '../checker/explain/text.ts'
 
-/** Finished markup. Every plain string is text and gets escaped, so a history cannot become markup. */
+/**
+ * Markup that is already escaped. Plain strings, in contrast, are always escaped, so text from a history
+ * cannot inject HTML.
+ */
 export interface Html {
   readonly markup: string
 }

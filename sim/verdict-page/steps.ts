@@ -1,4 +1,7 @@
-/** Explains a history step by step: the order that the checker found, and what cannot come after it. */
+/**
+ * Explains a history step by step: the longest valid order that the checker found, and why no other operation
+ * can follow it.
+ */
 import { check } from '../checker/check.ts'
 import type { ModelName, Operation } from '../checker/operations.ts'
 import type { PartVerdict } from '../checker/verdict.ts'
@@ -18,8 +21,8 @@ const SEARCHED_CONFIGURATIONS_MAX = 20_000
 
 /**
  * Explains all operations of one part of a history, and marks the smallest subset that fails, if there is
- * one. The order in the verdict would mislead here, because the search stops as soon as a failure is certain,
- * which can be long before the wrong answer.
+ * one. The order in the verdict would mislead here: the search stops as soon as a failure is certain, so that
+ * order can end long before the operation with the wrong answer.
  */
 export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
@@ -27,8 +30,8 @@ export function wholeSteps(model: ModelName, part: PartVerdict): Step[] {
 }
 
 /**
- * Explains the smallest failing history of a part. Its order is searched again if that is cheap, because the
- * verdict's order depends on operations that shrinking has removed.
+ * Explains a history that was shrunk to the fewest operations that still fail. If it is cheap, a valid order
+ * is searched for again, because the verdict's order depends on operations that shrinking has removed.
  */
 export function smallestSteps(model: ModelName, smallest: readonly Operation[]): Step[] {
   if (!canFollow(model) || smallest.length > SEARCHED_OPERATIONS_MAX)
@@ -88,8 +91,8 @@ function orderedSteps(
 }
 
 /**
- * Finds the operations that could come next by their times: those that were called before the first of the
- * rest had ended (Wing & Gong 1993, §3).
+ * Finds the operations that real time allows to come next: those that were called before any remaining
+ * operation had returned (Wing & Gong 1993, §3).
  */
 function candidates(rest: readonly Operation[]): Operation[] {
   const firstEnd = rest.reduce((first, operation) => Math.min(first, operation.return), Infinity)

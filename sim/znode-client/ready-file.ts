@@ -35,10 +35,10 @@ export interface ReadyCounts {
 export const noReadings = (): ReadyCounts => ({ used: 0, warned: 0, torn: 0, nothing: 0 })
 
 /**
- * The only writer of a configuration that spans several znodes (ZooKeeper §2.3). It deletes `ready`, writes
- * all znodes without waiting, and creates `ready` again. Each incarnation of the writer uses its own znodes,
- * which `ready` names. The reason: a crashed writer's requests may still be executed, even after those of the
- * next incarnation.
+ * The only writer of a configuration that spans several znodes (ZooKeeper §2.3). It deletes the znode
+ * `ready`, writes all values without waiting, and creates `ready` again. After each restart the writer uses
+ * new znodes for the values, and names them in `ready`. The reason: requests from before the crash may still
+ * be executed, even after newer ones.
  */
 export class ReadyWriter {
   readonly #session: ZnodeSession

@@ -10,9 +10,9 @@ const UNKNOWN_MAX = 4
 const SEQUENTIAL_MAX = 4
 
 /**
- * A few znodes that all clients work on, below a root of their own. Trees below different roots have nothing
- * in common, so the checker examines them one by one. At first the root does not exist, and it may be deleted
- * again: that is part of the history.
+ * A few znodes that all clients work on, below a common root. Subtrees with different roots are independent,
+ * so the checker examines them separately. Creating and deleting the root are ordinary operations of the
+ * history, and at first the root does not exist.
  */
 export class Subtree {
   readonly root: string

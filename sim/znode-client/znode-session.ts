@@ -102,8 +102,9 @@ export class ZnodeSession {
     const id = this.#id
     const { xid, result } = this.ask((client) => client.close())
     return result.then(() => {
-      // Report the session as ended only if the close succeeded. The coordinator refuses the close if the
-      // session has meanwhile moved to another connection. The session then lasts until its timeout.
+      // Report the session as ended only if the request to close it succeeded. The coordinator refuses that
+      // request if the session has meanwhile moved to another connection. The session then lasts until its
+      // timeout.
       if (this.observer.takeReply(xid)?.err === 0) this.#options.onEnded(id)
     })
   }

@@ -102,7 +102,7 @@ export class ZnodeWorkload {
     return this.#busy
   }
 
-  /** Sends this many requests at once. */
+  /** Sends this many requests together, without waiting for replies. */
   burst(requests: number): void {
     const { process } = this.#options
     if (this.#finishing || !process.alive) return
@@ -111,7 +111,7 @@ export class ZnodeWorkload {
 
   /**
    * Checks at the end of a run that the client still works: it retries an up-to-date read until one succeeds.
-   * If its session has expired, it has opened a new one by then.
+   * A client whose session has expired must open a new session to pass.
    */
   readAtLast(done: () => void): void {
     const { process } = this.#options

@@ -48,8 +48,9 @@ export class Dependence {
   }
 
   /**
-   * Yields the operations that may have observed a write. An operation that returned a different value has
-   * not observed it, unless the key is appended to: the written value may then be part of the returned one.
+   * Yields the operations that may have observed the write `writer`. An operation that returned a different
+   * value cannot have observed it. The exception is a key with appends, where the written value may be part
+   * of the returned one.
    */
   *#candidates(writer: number): Iterable<number> {
     for (const { key, value } of this.#facts[writer]?.writes ?? []) {

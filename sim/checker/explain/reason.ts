@@ -43,10 +43,7 @@ export function reasonOf(
 const known = (operation: Operation): Known => ({ operation, facts: factsOf(operation) })
 const ended = (a: Operation, b: Operation) => a.return < b.call
 const time = (value: number) => String(Math.round(value * 1000) / 1000)
-/**
- * Describes an operation without its answer, because the sentence in which the text is used states the
- * answer.
- */
+/** Describes an operation without its answer. The callers add the answer in their own words. */
 const words = ({ operation }: Known) =>
   `${labelOf(operation).split(' → ')[0]} (process ${operation.process}, ${times(operation)})`
 const times = ({ call, return: end }: Operation) =>
@@ -85,7 +82,8 @@ function nothingWrote(
 }
 
 /**
- * Describes a read of a value that was overwritten before the read began, and names the write that did so.
+ * Describes a stale read: its value was overwritten before the read began. The text names the overwriting
+ * write.
  */
 function staleRead(reader: Known, shown: Told, few: readonly Known[]): string | null {
   // `few` is the shrunk history. It includes the write of this value, because shrinking never drops a write
@@ -177,7 +175,8 @@ function oppositeOrders(few: readonly Known[]): string | null {
 }
 
 /**
- * Describes two conditional writes that both succeeded on the same value, although it was written only once.
+ * Describes a lost update: two conditional writes expected the same old value and both succeeded, although
+ * that value was written only once.
  */
 function sameBase(few: readonly Known[], all: readonly Known[]): string | null {
   const conditional = few.filter(({ operation, facts }) => isCompleted(operation) && facts.writes.length > 0)

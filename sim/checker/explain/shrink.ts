@@ -9,10 +9,13 @@ import type { Operation } from '../operations.ts'
 import { Dependence } from './dependence.ts'
 import { factsOf } from './facts.ts'
 
-/** True if a history is known not to be linearizable. Also false if the search reaches its limit. */
+/**
+ * Returns true if a history is proved not to be linearizable. Returns false if it is linearizable, or if the
+ * search reached its limit first.
+ */
 type Fails = (operations: readonly Operation[]) => boolean
 
-/** Greatest number of histories to try. */
+/** Greatest number of smaller histories to try while shrinking. */
 const TRIES_MAX = 3000
 
 export function shrink(operations: readonly Operation[], fails: Fails): readonly Operation[] {

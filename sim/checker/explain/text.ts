@@ -61,8 +61,8 @@ export function valueText(value: string | number | null, max = 40): string {
 }
 
 /**
- * Returns only the beginning of a long value, but still more than `max` whole UTF-8 characters, so that the
- * caller sees that it must be cut. This saves work, because values grow long through appends and are
+ * Returns the beginning of a long value. The result still has more than `max` UTF-8 characters, so the caller
+ * sees that the value is too long. This avoids decoding whole values, which grow long through appends and are
  * displayed after every step.
  */
 function beginning(bytes: string, max: number): string {

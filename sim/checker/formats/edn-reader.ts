@@ -50,7 +50,7 @@ export class EdnReader {
   }
 
   /**
-   * Reads the next form, or returns null at the end of the text.
+   * Reads the next EDN value, or returns null at the end of the text.
    *
    * @throws {HistoryError} the text is not valid EDN; `UnfinishedForm` if it ends too early.
    */

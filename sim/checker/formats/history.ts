@@ -2,7 +2,7 @@ import type { ModelName, Operation } from '../operations.ts'
 
 type HistoryFormat = 'catenary' | 'jepsen' | 'edn'
 
-/** A history that was read, ready for `check`. */
+/** A history that was parsed from a file, ready for `check`. */
 export interface History {
   readonly format: HistoryFormat
   readonly model: ModelName
@@ -12,7 +12,9 @@ export interface History {
   readonly operations: readonly Operation[]
   /** The origin of the history, as the file describes it. */
   readonly about: Readonly<Record<string, string | number>>
-  /** The last line was cut off in the middle and is left out: the recording ended early. */
+  /**
+   * Whether the file ends in the middle of a line, because the recording stopped early. That line is ignored.
+   */
   readonly isTruncated: boolean
   /**
    * The number of reads that returned `nil`, and whether `nil` was taken to mean "no value" or "result

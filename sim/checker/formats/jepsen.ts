@@ -1,6 +1,7 @@
 /**
- * Histories that Jepsen recorded, in any of its files: `history.edn`, `history.txt`, `jepsen.log`. They hold
- * operations on one register, or on many with keys. Actions of the nemesis and other lines are ignored.
+ * Reads histories that Jepsen recorded: `history.edn`, `history.txt` or `jepsen.log`. They hold operations on
+ * one register, or on many registers with one key each. Lines that are not client operations, such as
+ * injected faults, are ignored.
  */
 import type { KvInput, KvOutput, RegisterInput, RegisterOutput } from '../operations.ts'
 import { type Edn, type EdnMap, EdnReader, UnfinishedForm, Word } from './edn-reader.ts'
@@ -173,8 +174,8 @@ function inputOf({ line, f, key, value }: Event): KvInput | RegisterInput {
 }
 
 /**
- * A failed operation did not happen. This includes a failed cas: it does not prove that the register had
- * another value.
+ * Converts a Jepsen event into an answer. An operation marked as failed is treated as if it had never
+ * happened. That includes a failed compare-and-set, which does not prove that the register had another value.
  */
 function answerOf({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): Answer {
   if (FUNCTIONS[f] !== FUNCTIONS[input.f])
@@ -203,7 +204,7 @@ function answerOf({ line, type, f, key, value }: Event, input: KvInput | Registe
   }
 }
 
-/** Values are compared as text, so that a number and the same digits are one value. */
+/** Converts a value to text for comparison, so that the number 5 and the string "5" are equal. */
 function textOf(line: number, value: Edn): string {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
     return String(value)

@@ -106,7 +106,7 @@ function onEvent(pairing: Pairing, { number }: Line, json: unknown, model: Model
   if (read.type !== 'ok') return pairing.answer(number, op, time, { type: read.type })
   const output = checked((CALLS[model].answers as typeof KV_ANSWERS)[input.f], read.output, 'output')
   checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])
-  // A transaction that was not applied may omit its reads.
+  // The answer of a transaction whose conditions failed need not list the values that it read.
   const isShort = output.applied === false && output.reads?.length === 0
   checkCount('reads', output.reads, input.f === 'txn' && !isShort ? input.reads : [])
   pairing.answer(number, op, time, { type: 'ok', output })

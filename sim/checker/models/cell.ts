@@ -3,7 +3,7 @@ import { UNSEEN } from './seen-values.ts'
 
 /**
  * The state of one key in the model. `version` is the log position of its newest write or delete. If no
- * answer has revealed that position yet, `isExact` is false and `version` is only a lower bound.
+ * answer has revealed that position yet, `isExact` is false, and the true position is `version` or greater.
  */
 export interface Cell {
   readonly value: string | null

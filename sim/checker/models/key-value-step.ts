@@ -14,8 +14,8 @@ export function keysOf(input: KvInput): readonly string[] {
 
 /**
  * Applies one operation to the states of its keys. Returns null if the recorded answer is impossible. An
- * operation without an answer (`output` is null) is assumed to succeed. The case that it failed needs no
- * step, because the search can leave the operation out.
+ * operation without an answer (`output` is null) is assumed to succeed. The search covers the other case,
+ * that it failed, by leaving the operation out.
  */
 export function stepKeyValue(
   cells: Cells,

@@ -9,7 +9,10 @@ import { SeenValues } from './seen-values.ts'
 
 type KvOperation = Operation<KvInput, KvOutput>
 
-/** A store with many keys, with or without versions. Keys that no operation uses together are independent. */
+/**
+ * The model of a store with many keys, with or without versions. Two keys are checked separately unless
+ * multi-key operations connect them.
+ */
 export const keyValueModel: Model = {
   partition: (operations) => partsOf(operations as readonly KvOperation[]),
   machine: (operations, initial) => new KeyValueMachine(operations.map(keyValueOf), initial),
@@ -105,8 +108,9 @@ class KeyValueMachine implements Machine {
     const positions = this.#positions[open] ?? []
     if (!this.#joinsKeys && this.#operations[next]?.input.f === 'put') return false
     if (positions.some((position) => this.#positions[next]?.includes(position))) return true
-    // A later multi-key operation may observe several operations with an unknown outcome at once. So allow
-    // several of those in a row, even if they use different keys.
+    // Normally an operation with an unknown outcome is tried only just before an operation that can observe
+    // it. But a multi-key operation may observe several of them, so allow several in a row, even on different
+    // keys.
     return this.#joinsKeys && this.#operations[next]?.output === null
   }
 

@@ -2,8 +2,8 @@ import { factsOf } from '../explain/facts.ts'
 import type { KvInput, KvOutput, Operation } from '../operations.ts'
 
 /**
- * A placeholder for all values that no answer in the history returns, not even as a prefix. Recorded values
- * consist of bytes, so they never contain this character.
+ * A placeholder for any value that no answer in the history returns, either whole or as a prefix. It cannot
+ * collide with a real value, because real values consist of bytes and this character is above 0xff.
  */
 export const UNSEEN = '\uffff'
 
@@ -13,7 +13,7 @@ export const UNSEEN = '\uffff'
  * 10! states.
  */
 export class SeenValues {
-  /** The sorted values of each key. Values with a given prefix directly follow that prefix. */
+  /** The values of each key, sorted. So all values that begin with a given prefix are next to each other. */
   readonly #seen = new Map<string, readonly string[]>()
 
   constructor(operations: readonly Operation<KvInput, KvOutput>[]) {
@@ -36,7 +36,7 @@ export class SeenValues {
     for (const [key, values] of seen) if (!counted.has(key)) this.#seen.set(key, [...values].sort())
   }
 
-  /** The value itself, or `UNSEEN` where no value in the history begins with it. */
+  /** Returns `value` if some value of this key in the history begins with it, and otherwise `UNSEEN`. */
   told(key: string, value: string): string {
     const seen = this.#seen.get(key)
     if (seen === undefined) return value

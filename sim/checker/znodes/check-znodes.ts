@@ -38,7 +38,10 @@ export function checkZnodes(
   )
 }
 
-/** Subtrees below the root are independent, unless an operation counts or lists the root's children. */
+/**
+ * Splits a history by the subtrees below the root, so that each can be checked separately. That is not
+ * possible if an operation counts or lists the root's children.
+ */
 function partsOf(operations: readonly ZnodeOperation[]): readonly Part[] {
   const isJoined = operations.some(
     ({ input }) =>
@@ -114,7 +117,10 @@ function countUpTo(answered: readonly ZnodeOperation[], zxid: number): number {
   return low
 }
 
-/** Finds the first answer that contradicts the tree at its zxid, and the writes that produced that tree. */
+/**
+ * Explains a failure: finds the first answer that contradicts the znode tree as it was at that answer's zxid,
+ * and the writes that produced that tree.
+ */
 function explain(
   operations: readonly ZnodeOperation[],
   ordered: readonly ZnodeOperation[],
@@ -142,8 +148,8 @@ function describeAnswer(answer: object): string {
 }
 
 /**
- * Whether the answer may depend on this write: the write is not later, and concerns the same node, its parent
- * or a child.
+ * Whether the answer of `to` may depend on the write `operation`. The write must not come after `to`, and
+ * must concern the same znode, its parent or a child.
  */
 function isNear(operation: ZnodeOperation, to: ZnodeOperation): boolean {
   if (!isWrite(operation) || !('path' in operation.input) || !('path' in to.input)) return false

@@ -25,7 +25,10 @@ export function orderFault(operations: readonly ZnodeOperation[], bounds: Bounds
   return sameZxid(completed) ?? sessionFault(completed) ?? timeFault(completed, bounds)
 }
 
-/** For each operation, the operation with the greatest zxid that had been answered before it was called. */
+/**
+ * For each operation X, the operation with the greatest zxid among those that were answered before X was
+ * called.
+ */
 export type Bounds = ReadonlyMap<number, ZnodeOperation>
 
 export function boundsOf(operations: readonly ZnodeOperation[]): Bounds {

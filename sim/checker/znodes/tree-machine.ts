@@ -45,8 +45,9 @@ export class TreeMachine implements Machine {
   }
 
   /**
-   * Always true, so that the search may try a write with an unknown outcome at any point. Such a write needs
-   * a zxid that no other write has, and none may be left just before the operation that observes it.
+   * Always true, so that the search may try a write with an unknown outcome at any position in the order.
+   * Trying it only just before an operation that observes it would not be enough: the write needs an unused
+   * zxid, and there may be none at that position.
    */
   mayNotice(): boolean {
     return true

@@ -25,7 +25,10 @@ export interface Record {
   readonly writes: readonly WriteState[]
   /** For each read, the lowest commit point that it may return, or -1 once the read has completed. */
   readonly reads: readonly number[]
-  /** The highest commit point that a client may have seen. A read that begins later must not return less. */
+  /**
+   * The highest commit point that any client may have seen. A read that begins later must not return an older
+   * state.
+   */
   readonly floor: number
 }
 
@@ -182,8 +185,8 @@ export class Checker {
   }
 
   /**
-   * Returns the state `id` without its record of completed reads. If a read is still pending, returns `id`
-   * unchanged.
+   * Returns the checker state `id` with its list of reads cleared, if all reads have completed. Otherwise
+   * returns `id` unchanged.
    */
   withoutEndedReads(id: number): number {
     const known = this.#readless.get(id)

@@ -37,14 +37,16 @@ export interface Tree {
 }
 
 /**
- * The configuration that the manager would write now, or a string that names an invariant that it violated.
+ * The configuration that the manager would write now, or null if there is none. A string names an invariant
+ * that the manager has violated.
  */
 type Planned = Proposal | string | null
 
 /**
  * Models the coordinators. Each distinct state is stored once and named by a number.
- * - The ensemble is linearizable, so one value models all its members.
- * - Servers' reports arrive at once, because a late report is equivalent to a manager that acts late.
+ * - The coordinators are linearizable, so one value models all of them.
+ * - Servers' status reports arrive immediately, because a late report is equivalent to a manager that acts
+ *   late.
  * - The manager's planner remembers nothing between calls, and no time passes for it. So it suspects no
  *   server and waits for no grace period.
  */

@@ -72,8 +72,8 @@ export class Covering {
   }
 
   /**
-   * Whether a visited state equals `state`, except that only the components in `part` are held (delayed).
-   * That state must have enough holds left to hold the other components later.
+   * Whether the search has visited a state that equals `state`, except that it holds (delays) only the
+   * components in `part`. The visited state must have enough budget left to delay the other components too.
    */
   #isHeldLess(state: Int32Array, part: number, isVisited: (other: Int32Array) => boolean): boolean {
     const { row, holds } = this.#options

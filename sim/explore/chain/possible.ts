@@ -55,8 +55,8 @@ export class Possible {
   }
 
   /**
-   * Lists the actions that may happen next: all client requests and faults, and the steps of those components
-   * (links, disks and so on) that the search is not delaying.
+   * Lists the actions that may happen next: client requests, faults, and steps of components such as links
+   * and disks. A component that the search is delaying takes no step.
    */
   enabled(state: Int32Array): number[] {
     const progress = this.progress(state)
@@ -156,7 +156,10 @@ export class Possible {
     return !this.#server(state, server).up || this.#row.isExpired(state, server)
   }
 
-  /** Whether the server is in the newest configuration, or in the configuration that it knows. */
+  /**
+   * Whether the server is a member of the chain, either in the newest configuration or in the last one that
+   * it has received.
+   */
   #isConcerned(state: Int32Array, server: number): boolean {
     return (
       this.#server(state, server).named || this.#serversOf(at(state, this.#row.treeAt)).named[server] === true

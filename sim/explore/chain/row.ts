@@ -4,8 +4,9 @@
  */
 
 /**
- * Bit offsets in the number that tracks how many faults may still happen. Each remaining count (crashes,
- * partitions and so on) has four bits. The bits from `EXPIRED` on mark the servers whose lease has expired.
+ * One number stores how many faults of each kind (crashes, partitions and so on) may still happen. These are
+ * the bit offsets of the counts, which have four bits each. The bits at offset `EXPIRED` and above mark the
+ * servers whose lease has expired.
  */
 export const CRASHES = 0
 export const PARTITIONS = 4

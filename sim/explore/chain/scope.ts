@@ -8,11 +8,11 @@ export interface ChainScope {
   readonly crashes: number
   /** Number of times that a running server is cut off from the coordinator, so that its lease expires. */
   readonly partitions: number
-  /** Number of spare servers, which the manager wants in the chain from the beginning. */
+  /** Number of spare servers. The manager tries to add them to the chain as soon as the search begins. */
   readonly joins: number
   /**
-   * Number of rotations (the head moves to the tail's position) that the chain needs to get the head that the
-   * operator requests at the start.
+   * At the start, the operator requests a new head. This is the number of rotations needed to get it. A
+   * rotation moves the current head to the end of the chain.
    */
   readonly rotations: number
   /** How often a crashed server may restart, or a server with an expired session may open a new one. */
@@ -22,13 +22,16 @@ export interface ChainScope {
    * while its messages are still in flight.
    */
   readonly hasty: number
-  /** If true, committed entries are dropped at once, so that a member that lags needs a snapshot. */
+  /**
+   * If true, replicas drop each entry from their log as soon as it commits, so a member that lags needs a
+   * snapshot.
+   */
   readonly snapshots: boolean
   /**
-   * If null, every order of events is tried. Otherwise the components (links, disks, watches, the manager,
-   * session expiries) run in one fixed order, except that at most this many are held, which means delayed for
-   * any length of time. Holds let the search reach deep states when there are too many orders to try them
-   * all. Client requests and faults may come at any moment in both modes.
+   * If null, the search tries every order of events. Otherwise the components (links, disks, watches, the
+   * manager, session expiries) run in one fixed order, and the search may hold (delay) at most this many of
+   * them, for any length of time. That reaches deep states when there are too many orders to try them all.
+   * Client requests and faults may come at any moment in both modes.
    */
   readonly holds: number | null
 }

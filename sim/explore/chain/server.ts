@@ -1,4 +1,4 @@
-/** One data server of the exploration: a real replica and its disk, and how both react to an event. */
+/** One data server in the exhaustive search: a real replica and its disk, and how both react to an event. */
 
 import { Delegations } from '../../../chain/client-caches/delegation-table.ts'
 import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
@@ -44,7 +44,7 @@ export type ServerEvent =
   | { readonly type: 'crash' }
   /** `choice` selects one of the possible contents of the disk after the crash. */
   | { readonly type: 'start'; readonly choice: number }
-  /** The coordinator has ended the server's session, and the server has opened the next. */
+  /** The coordinator has ended the server's session, and the server has opened a new one. */
   | { readonly type: 'new-session' }
   | { readonly type: 'time'; readonly ms: number }
 
@@ -85,7 +85,7 @@ export interface ServerSummary {
   readonly leased: boolean
   /** Whether the server would append a write to its log. */
   readonly takesWrites: boolean
-  /** The server would not refuse a strong read. */
+  /** Whether the server would accept a strong read. */
   readonly takesReads: boolean
   /**
    * The commit point at which the server would answer a strong read locally, or -1 if it could not answer by
@@ -115,14 +115,14 @@ interface ServerOptions {
   /** The chain of each server. Default: all belong to `CHAIN`. */
   readonly chains?: readonly ChainId[]
   /**
-   * If given, the replica is told after each event that all its log records are durable. With `sync` that is
-   * true. With `memory` they are not on the disk yet. If absent, each sync is a separate event.
+   * If set, the replica is told after each event that all its log records are durable. With `sync` they
+   * really are on the disk; with `memory` they are not yet. If not set, each disk sync is a separate event.
    */
   readonly durability?: 'sync' | 'memory'
   readonly limits: Partial<ChainLimits>
   /**
-   * If false, no server ever restarts. The state of a dead server then keeps only the synced part of its
-   * disk, because the checks need nothing else.
+   * If false, no server ever restarts. Only the synced part of a dead server's disk is then kept in its
+   * state, because the checks need nothing else.
    */
   readonly restarts: boolean
   /** The protocol rule that is disabled in every server. */
@@ -137,12 +137,13 @@ const BEGINNING_MS = 10_000
 
 /**
  * Rules for serializing a replica, so that equivalent states get the same text. They skip what cannot affect
- * its behaviour: counters, a look-up cache, the measured time between neighbours (only bounded-age reads use
- * it, and there are none here) and the constant limits.
+ * the replica's behaviour: counters, a look-up cache, the constant limits, and the measured delay between
+ * neighbours (only bounded-age reads use it, and this model has none).
  *
- * A timestamp is written as its age, capped at the timeout that it is compared with: beyond that, the age
- * makes no difference. Some timestamps are compared only at ticks, so one time step later at the earliest.
- * Their cap is one step less. `test/explore/chain.test.ts` compares runs with and without these rules.
+ * A timestamp is written as its age. Once its timeout has passed, a greater age makes no difference, so the
+ * age is capped at the timeout. Some timeouts are checked only at the next tick, when the age is one time
+ * step greater, so their cap is one step lower. `test/explore/chain.test.ts` compares runs with and without
+ * these rules.
  */
 function rulesAt(nowMs: number): CanonicalRules {
   const { retryMs, heartbeatMs, stallMs } = CHAIN_LIMITS
@@ -171,7 +172,7 @@ function rulesAt(nowMs: number): CanonicalRules {
         const request = value as Replica['slots']['pageRequest']
         return request === null ? null : [request, age(retryMs)(request.askedAt)]
       },
-      heardAt: ageAtTick(stallMs), // the longest timeout that it is compared with
+      heardAt: ageAtTick(stallMs), // `stallMs` is its longest timeout
       progressAt: ageAtTick(retryMs * 8),
       sentAt: age(heartbeatMs),
       ackedAt: age(heartbeatMs),
@@ -186,8 +187,8 @@ function rulesAt(nowMs: number): CanonicalRules {
     open: (value) => {
       if (value instanceof Log) return openLog(value)
       if (value instanceof ShortLivedMap) return new Map(value)
-      // No client of this model caches keys, so the table of delegations (permissions to cache) is always
-      // empty. Otherwise return undefined, which causes an error.
+      // No client of this model caches keys, so the table of delegations (permissions to cache) should be
+      // empty. For any other object, return undefined, which makes the serializer throw.
       return value instanceof Delegations && value.count === 0 ? {} : undefined
     },
   }
@@ -231,12 +232,12 @@ export function serverMachine(
     apply: (node, event) => node.apply(event),
     canonical: (node) => {
       const { replica, log, store, incarnation, flushes } = node
-      // Leave the log on the disk out of the state. No server restarts, so it is never read, and with `sync`
-      // it has no unsynced records.
+      // The disk's log need not be part of the state. No server restarts, so the log is never read, and with
+      // `sync` it has no unsynced records.
       if (options.durability === 'sync' && !options.restarts)
         return canonicalText(replica && { replica, stored: contentOf(store) }, rulesAt(node.nowMs))
-      // This server will never restart. Keep only what the checker reads: the entries that survive a power
-      // cut (`surviving`), and the `incarnation` that they belong to.
+      // This server is dead and will never restart. Keep only what the checker reads: its `incarnation`, and
+      // the entries that survive a power cut (`surviving`).
       if (replica === null && !options.restarts) {
         const { epochs, base } = log.surviving
         return plainText({ dead: [...epochs], base, incarnation })

@@ -24,7 +24,7 @@ import { KEY, RETRY_MS, type ServerEffects, type ServerEvent, type ServerSummary
 /** The packet that tells a server that a link is down. */
 const DOWN = 0
 
-/** Carries out one action at a time: `next` becomes the state after it. */
+/** Applies one action at a time to a state of the model, and stores the resulting state in `next`. */
 export class Steps {
   readonly next: Int32Array
   /** Lines that describe the current step, or null if no description is wanted. */
@@ -173,7 +173,10 @@ export class Steps {
     this.#move(to, this.#deliveryOf(from, packet))
   }
 
-  /** Drops all messages on a link that come before its `DOWN` packet. */
+  /**
+   * Drops the messages in flight on a broken link. Keeps the `DOWN` packet, which reports the break to the
+   * receiver, and all later packets.
+   */
   #lose(from: number, to: number): void {
     const { queues, row } = this.#parts
     const list = queues.list(at(this.next, row.link(from, to)))
@@ -190,7 +193,7 @@ export class Steps {
     })
   }
 
-  /** A watch fires and brings the newest configuration. */
+  /** Delivers the newest chain configuration to a server, as its watch at the coordinator would. */
   #tell(server: number): void {
     const { config } = this.#parts.coordinator.tree(this.#tree)
     const event =
@@ -333,7 +336,8 @@ export class Steps {
     let most = -1
     for (let i = 0; i < this.#count; i++) most = Math.max(most, this.#server(i).answersAt)
     if (most < 0) return
-    // Record the newest answer first, so that any older answer is reported as a violation.
+    // Record the answer with the highest commit point first. The checker then reports any server with an
+    // older answer as a stale read.
     for (let i = 0; i < this.#count; i++) if (this.#server(i).answersAt === most) this.#seen(i, most)
     for (let i = 0; i < this.#count; i++) {
       const { answersAt } = this.#server(i)

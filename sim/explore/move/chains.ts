@@ -107,9 +107,10 @@ export class Chains {
       chains: ids.map((_, i) => chainOf(i).id),
       durability: powerCuts > 0 ? 'memory' : 'sync',
       restarts: powerCuts > 0,
-      // Normally a replica here drops committed entries at once, unless the slot move needs them. But after a
-      // restart, a head does not know which entries the move needs, and could not answer a repeated request
-      // for them. So keep the entries if both restarts (`powerCuts`) and early retries (`hasty`) can happen.
+      // Normally a replica of this model drops committed entries immediately, unless the slot move needs
+      // them. But a restarted head does not know which entries the move needs, and could not answer a retried
+      // request for them. So keep the entries if both restarts (`powerCuts`) and early retries (`hasty`) can
+      // happen.
       limits: powerCuts > 0 && hasty > 0 ? {} : { retainedBytesMax: 1 },
       broken: {},
       packets: this.#packets,
@@ -407,8 +408,9 @@ function newChain(id: ChainId, ids: readonly ServerId[], slots: ChainConfig['slo
   const coordinator = new Coordinator({ replication: ids.length, broken: {} })
   const incarnation = asIncarnation(1)
   const members = ids.map((server) => ({ server, incarnation, serving: true, leaving: false }))
-  // Pretend that the chain has already taken part in a slot move. Only then does a replica itself check that
-  // it owns a key's slot. Before that, the server's network listener does so, and this model has no listener.
+  // Pretend that the chain has already taken part in a slot move, because only then does a replica check that
+  // its chain owns a key's slot. Before the first move, a real server checks that in its network listener,
+  // which this model lacks.
   const moved = { number: 0, with: id }
   const config = { chain: id, epoch: asEpoch(1), members, joining: null, slots, moved }
   const servers = ids.map((server) => ({ server, incarnation, holds: null }))

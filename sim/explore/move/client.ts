@@ -19,7 +19,7 @@ export type ClientCause =
   | { readonly type: 'answer'; readonly result: WriteResult | Failure }
   /** The connection breaks while the client waits for the reply to its request. */
   | { readonly type: 'lost' }
-  /** The pause between two tries ends. */
+  /** The client's pause before a retry ends. */
   | { readonly type: 'woken' }
 
 /** An event of the client. Every event also delivers the newest configurations. */
@@ -68,8 +68,8 @@ export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
     step(state, eventOf(state, news, sent), outboxOf(node.fault))
     return null
   },
-  // Serializes the client's state. The cluster map is left out, because every event replaces it. So are the
-  // fields that only affect the length of a pause.
+  // Serializes the client's state. It omits the cluster map, which every event replaces, and the fields that
+  // only affect the length of the pause before a retry.
   canonical: ({ state, fault }) =>
     plainText([
       fault.result,

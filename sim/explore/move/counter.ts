@@ -66,8 +66,8 @@ export class Counter {
   }
 
   /**
-   * Called when the key has moved to another chain. The new chain must have it on its disks, even if the
-   * cluster does not sync ordinary writes.
+   * Called when the key has moved to another chain. From then on its current count must survive a power cut,
+   * even if the cluster does not sync ordinary writes.
    */
   onMoved(): void {
     this.#onDisk.value = this.seen.value

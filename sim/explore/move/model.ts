@@ -62,8 +62,8 @@ export class MoveModel implements Model {
     for (const head of CHAINS.flatMap((chain) => chains.headOf(chain) ?? [])) {
       const commands: WriteCommand[] = Array(this.#scope.writes).fill({ type: 'open-session' })
       if (head.chain === chains.owner) {
-        // Append 8 entries that write nothing. The keys' versions in this chain are then greater than the
-        // other chain's log positions, which tests that versions do not go back after a move.
+        // Append 8 entries that write nothing, so that the keys get versions above the other chain's last
+        // seq. This tests that a key's version does not decrease when the key moves there.
         commands.push(...Array(8).fill({ type: 'settle' }))
         for (const key of KEYS) commands.push({ type: 'increment', key, by: 1 })
       }

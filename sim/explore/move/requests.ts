@@ -1,4 +1,4 @@
-/** The writes and reads of the exploration, and the checks of their answers. */
+/** The clients' writes and reads in the exhaustive search of a slot move, and the checks of their answers. */
 import { OPERATORS } from '../../../protocol/access.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asRequestId, NO_SEQ } from '../../../protocol/ids.ts'
@@ -287,8 +287,8 @@ export class Requests implements Witness {
   }
 
   /**
-   * Checks that a write's outcome is committed when it is sent to the client. The test is a trial retry of
-   * the write: the head answers that at once only if the outcome is committed.
+   * Checks that a write's outcome is already committed when the server sends it to the client. To find out,
+   * it simulates a retry of the write: the head answers a retry immediately only if the outcome is committed.
    */
   #checkCommitted(server: Server, { message }: Try): void {
     const { others } = this.#chains.peek(server, this.#eventOf(message, LATE)).effects

@@ -2,7 +2,7 @@ import { asChainId, asKey } from '../../../protocol/ids.ts'
 
 /** The bounds of an exhaustive search in which one hash slot moves between two chains. */
 export interface MoveScope {
-  /** Members of the chain that has the slot first. */
+  /** Number of members of the chain that owns the slot before the move. */
   readonly members: number
   /** Number of members of the chain to which the slot moves. */
   readonly targets: number
@@ -15,13 +15,16 @@ export interface MoveScope {
    * itself are checked in every state, and do not count.
    */
   readonly reads: number
-  /** How often a client may retry although its server is alive. The old try may still arrive. */
+  /**
+   * Number of times that a client may retry a write although its server is alive. The earlier attempt may
+   * still arrive.
+   */
   readonly retries: number
   /** Number of members that crash permanently. The last member of a chain never does. */
   readonly crashes: number
   /**
-   * Number of power cuts of a whole chain, after which its head restarts. If above 0, the cluster does not
-   * sync.
+   * Number of power cuts of a whole chain. The head restarts after each. If this is above 0, the servers
+   * acknowledge writes without syncing them to disk.
    */
   readonly powerCuts: number
   /**
@@ -30,8 +33,9 @@ export interface MoveScope {
    */
   readonly hasty: number
   /**
-   * If true, each server learns a new configuration at any moment. If false, the members of a chain learn it
-   * together, while no message is in flight between them. The two chains are independent either way.
+   * If true, each server may learn a new configuration at any moment. If false, all members of a chain learn
+   * it together, when no message is in flight between them. In both cases, one chain may learn it before the
+   * other.
    */
   readonly everyOrder: boolean
 }

@@ -1,4 +1,4 @@
-/** One coordinator as the exploration sees it, and what an event does to it. */
+/** One Raft member in the exhaustive search, and how it reacts to an event. */
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftEvent } from '../../../coordinator/raft/events.ts'
@@ -22,7 +22,7 @@ export type MemberEvent =
   | { readonly type: 'sync' }
   /** The member has not heard from a leader for so long that it would vote for another member. */
   | { readonly type: 'quiet' }
-  /** The member has not heard from a leader for even longer, and starts an election. */
+  /** The member's election timeout expires, and it starts an election. */
   | { readonly type: 'campaign' }
   | { readonly type: 'heartbeat' }
   | { readonly type: 'propose'; readonly command: number }
@@ -63,8 +63,8 @@ export interface ExploredMember {
 }
 
 /**
- * The shortest Raft timeouts for which two events still fall on different ticks: a member becomes willing to
- * vote for another (`quiet`), and it starts an election (`campaign`).
+ * Very short Raft timeouts. They are just long enough for two events to fall on different ticks: a member
+ * becomes willing to vote for another (`quiet`), and it starts an election (`campaign`).
  */
 const LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,
@@ -85,7 +85,7 @@ function rulesOf({ lastDurable }: RaftNode): CanonicalRules {
     properties: {
       rng: 'skip',
       limits: 'skip',
-      incarnation: 'skip', // only reads use it, and this model has none
+      incarnation: 'skip', // only reads use it, and this model has no reads
       write: ahead,
       after: ahead,
       voteWrite: ahead,
