@@ -34,8 +34,8 @@ const MAY_IMPORT = {
 }
 
 /**
- * Explanations for some forbidden imports, for which the general rule is not reason enough. A key names the
- * importing layer and then the imported one.
+ * Extra explanations that are printed for some forbidden imports. A key names the importing layer and then
+ * the imported one.
  */
 const WHY = {
   'runtime sim': 'what is deployed must not depend on what tests it',
@@ -99,8 +99,8 @@ const PORTABLE = [
 const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
 
 /**
- * Exceptions to the rule that simulated code uses nothing of Node.js: each file, with what it may use. None
- * of them uses Node.js for a clock, a socket or random numbers.
+ * Exceptions to the rule that simulated code must not use Node.js APIs: each file, with the APIs that it may
+ * use. None of these files uses a clock, a socket or random numbers of Node.js.
  */
 const USES_NODE = {
   'redis/sha1.ts': ['node:crypto'],
@@ -150,8 +150,8 @@ for (const [source, reachedFrom] of sourcesReachedFrom(PORTABLE_IN_NODE))
 report({ name: 'layers', checked: `${sources.size} files`, offences })
 
 /**
- * Reads and parses every source file. Top-level files, such as vitest.config.ts, are skipped because they
- * belong to no layer, and `docs` because it holds only examples.
+ * Reads and parses every source file. It skips top-level files, such as vitest.config.ts, because they belong
+ * to no layer. It also skips `docs`, which holds only examples.
  */
 function readSources() {
   const paths = filesBelow({ root, matches: CODE }).filter(

@@ -139,8 +139,8 @@ function computed(node, constants) {
 }
 
 /**
- * Formats a value in the largest unit that divides it. The name tells whether it is a size, a time or a
- * count.
+ * Formats a value in the largest unit that divides it. The constant's name shows whether the value is a size,
+ * a time or a count.
  */
 function textOf(name, value) {
   const units = UNITS.find(([pattern]) => pattern.test(name))?.[1] ?? { '': 1 }

@@ -1,6 +1,6 @@
-// Runs all tests in two parallel vitest processes. The first runs the projects that depend on real time. The
-// second runs the project `virtual` at a low priority, so it uses the CPU while the first waits. With
-// arguments, it runs a single vitest with those arguments.
+// Runs all tests in two parallel vitest processes. The first runs the tests that depend on real time. The
+// second runs the other tests (the vitest project `virtual`) at a low priority, so it uses the CPU while the
+// first waits. If arguments are given, the script runs a single vitest process with them.
 // Usage: node scripts/run-tests.mjs [arguments of vitest run]
 
 import { spawn } from 'node:child_process'
@@ -10,8 +10,8 @@ import { join } from 'node:path'
 
 const VITEST = [process.execPath, join(import.meta.dirname, '../node_modules/vitest/vitest.mjs'), 'run']
 /**
- * At this niceness, Linux gives a process a third of a normal CPU share. With less, it would starve on a busy
- * machine.
+ * At this niceness, Linux gives a process a third of a normal CPU share. With a smaller share, the process
+ * would starve on a busy machine.
  */
 const NICENESS = '5'
 
@@ -29,8 +29,8 @@ async function runBoth() {
   const reports = ['real.json', 'virtual.json'].map((name) => join(folder, name))
   const [real, virtual] = await Promise.all([
     run([...VITEST, '--project=!virtual'], { report: reports[0] }),
-    // With `--no-cache`, this process does not write vitest's file of test durations. The other process
-    // writes that same file.
+    // `--no-cache` stops this process from writing vitest's file of test durations, because the other vitest
+    // process writes the same file.
     run(['nice', '-n', NICENESS, ...VITEST, '--project=virtual', '--no-cache'], {
       report: reports[1],
       holdsOutput: true,

@@ -57,7 +57,7 @@ export function readSource(root, path) {
 }
 
 /**
- * Prints one `file:line: what and why` for each offence, then a summary, and sets the exit status.
+ * Prints each rule violation (offence) as `file:line: explanation`, then a summary, and sets the exit status.
  * @param {{ name: string, checked: string, offences: { path: string, line: number, what: string }[] }} found
  */
 export function report({ name, checked, offences }) {

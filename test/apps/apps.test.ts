@@ -1,7 +1,7 @@
 /**
- * Runs real applications, each in the smallest use that its README shows. An application does half of its
- * work, the head of the chain is killed, and the application does the rest. Its results must equal those with
- * Redis.
+ * Runs real applications that use Redis, each with the simplest example from its README. An application does
+ * half of its work, the head of the chain is killed, and the application does the rest. Its results must be
+ * the same as with a real Redis server.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync } from 'node:fs'

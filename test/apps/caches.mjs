@@ -1,5 +1,6 @@
 /**
- * A cache for Next.js that finds pages by their tags, and the feature flags of LaunchDarkly, both in hashes.
+ * Runs two libraries that store their data in Redis hashes: a Next.js cache that finds pages by their tags,
+ * and LaunchDarkly's feature flags.
  */
 import { createRequire } from 'node:module'
 import { createClient } from 'redis'

@@ -54,7 +54,10 @@ export interface Allocations {
   readonly writeBytes: number
 }
 
-/** A replica whose log is durable at once, and whose messages are encoded and decoded. */
+/**
+ * A replica without a disk or sockets. Its log is durable immediately, and its messages pass through the real
+ * codec.
+ */
 class Node implements Outbox {
   readonly replica: Replica
   readonly #outgoing = new Map<ServerId, ChainItem[]>()

@@ -1,7 +1,7 @@
 /**
- * Measures what a snapshot of a large tree costs a coordinator's clients, and how long a member takes to
- * restart from it. One member with 100,000 znodes of 100 bytes; setData goes on, one at a time, while
- * snapshots are taken.
+ * Measures how much a snapshot of a large tree delays a coordinator's clients, and how long a restart from
+ * that snapshot takes. It uses one coordinator with 100,000 znodes of 100 bytes. A client sends one setData
+ * after another while snapshots are taken.
  *
  *     node dist/test/bench/coordinator-snapshot.js [znodes]
  */
@@ -133,7 +133,7 @@ async function measureMember(path: string, count: number): Promise<void> {
     )
   }
   await running.stop()
-  running = await start(path, SNAPSHOT_ENTRIES) // it starts from a snapshot
+  running = await start(path, SNAPSHOT_ENTRIES) // measures a restart from a snapshot
   await running.stop()
 }
 

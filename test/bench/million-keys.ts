@@ -1,6 +1,7 @@
 /**
- * Measures what many keys cost: the rate of `catenary import`, the memory of a server, the time until the
- * first read after a restart of everything, and what the restart of one member costs the readers of another.
+ * Measures a cluster with many keys: the rate of `catenary import`, the memory of a server, the time until
+ * the first read after all processes restart, and how much the restart of one member delays reads at another
+ * member.
  *
  *     node dist/test/bench/million-keys.js [keys] [ordered | scattered] [main.js of another build]
  */
@@ -22,8 +23,8 @@ const VALUE = 'v'.repeat(100)
 const SAMPLE_MS = 500
 
 /**
- * Returns the nth key to import. Both orders occur in practice: keys from an export, a backup or etcd are
- * sorted, and keys from Redis are not.
+ * Returns the nth key to import, in sorted or in scattered order. Both occur in practice: keys from an
+ * export, a backup or etcd are sorted, and keys from Redis are not.
  */
 const keyOf = order === 'ordered' ? (n: number) => `user${String(n).padStart(12, '0')}` : keyName
 

@@ -14,7 +14,10 @@ import { openAt, PAGE, withBrowser } from './built-page.ts'
 
 const DRAWN = 'new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))'
 
-/** The least time that a reader spends on a slide before pressing the key that starts a simulation. */
+/**
+ * We assume that a visitor reads a slide for at least this long before pressing the key that starts a
+ * simulation.
+ */
 const READING_MS = 1000
 
 const SHOWN = `(async () => {
@@ -104,7 +107,7 @@ async function jumps(browser: Browser): Promise<void> {
   report('opening a run that was not recorded ahead', timesMs)
 }
 
-/** Goes through the whole guide with one key. */
+/** Goes through the whole guide of the teaching page by pressing one arrow key repeatedly. */
 async function walk(browser: Browser, key: 'ArrowRight' | 'ArrowLeft'): Promise<void> {
   const positions = CHAPTERS.flatMap((chapter) =>
     slidesOf(chapter).map((slide) => ({ chapter, slide, stop: 99 })),

@@ -33,8 +33,8 @@ await withBrowser(async (browser) => {
   for (const { id, title } of RACES) {
     const page = await openAt(browser, `15/${id}`)
     await page.evaluate('window.catenary.set({ lecture: true, guideOpen: false })')
-    // Move the time slider to a moment for which the page has no precomputed picture. The page then displays
-    // it only when the simulated clusters run, so no earlier frames are counted.
+    // Move the time slider to a moment for which the page has no precomputed picture. The page can display
+    // that moment only after the simulation has started, so frames from before the start are not counted.
     await page.locator('.race-time input').fill(String(LOAD_FROM_MS + 1))
     await page.locator('.lanes[aria-busy=false] .lane').first().waitFor()
     const lengths = (await page.evaluate<number[]>(PLAY)).sort((a, b) => a - b)

@@ -5,7 +5,10 @@ import { FrameSplitter } from '../../protocol/zookeeper/frames.ts'
 import { XIDS } from '../../protocol/zookeeper/ops.ts'
 import { decodeConnectResponse, encodeRequest, readReply } from '../../protocol/zookeeper/packets.ts'
 
-/** A session that watches and pings, and nothing else: small, so that one process holds thousands. */
+/**
+ * A minimal ZooKeeper session that only sets watches and sends pings. It needs little memory, so one process
+ * can hold thousands.
+ */
 export class SilentSession {
   isOpen = true
   /** Number of watch events received so far. */

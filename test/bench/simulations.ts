@@ -1,7 +1,7 @@
 /**
  * Measures how fast simulations are: `node dist/test/bench/simulations.js [seeds]`. It counts CPU time, so
- * that other work on the machine matters little, and begins when the code is warm, as it is for most of a
- * long soak.
+ * that other work on the machine matters little. It measures after the JIT has warmed up, because most of a
+ * long run is spent in that state.
  */
 import { SimCluster } from '../../sim/cluster.ts'
 import type { ClusterShape } from '../../sim/cluster-shape.ts'

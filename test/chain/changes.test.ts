@@ -221,8 +221,8 @@ test('a position of a log that was set back since, by a restore or a reset, is l
   const [committed, held] = [one.changes(1), one.changes(2)]
   one.commit()
   expect([withoutLease, committed, held].map(one.shown)).toEqual([null, '2by next 2', null])
-  // A client continues after seq 1, and names the epoch in which it saw that entry. If the log has an entry
-  // of another epoch at that seq, the client's position is lost.
+  // A client resumes the changefeed after seq 1, and names the epoch in which it saw that entry. If the log
+  // has an entry of another epoch at that seq, the client gets POSITION_LOST.
   expect([one.changes(1, { epoch: 1 }), one.changes(1, { epoch: 2 })].map(one.shown)).toEqual([
     '2by next 2',
     'POSITION_LOST',

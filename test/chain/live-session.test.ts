@@ -25,8 +25,8 @@ const originOf = (requestNumber: number, answeredBelow: number): Origin => {
 
 /**
  * Generates the request numbers of a client's session. Each number occurs once, and they are nearly in order.
- * None is below an earlier `answeredBelow`, with which the client confirms that it has the answers to all
- * lower numbers.
+ * With `answeredBelow`, a client confirms that it has the answers to all lower numbers, so no later request
+ * uses such a number.
  */
 const origins = fc
   .array(fc.record({ late: fc.nat(5), answered: fc.nat(12) }), { maxLength: 60 })
@@ -49,7 +49,7 @@ test('it keeps, counts and forgets as a list searched from the front would (trap
         const seq = asSeq(i + 1)
         live.apply(seq, origin)
         list = [...list.filter((kept) => kept.origin.requestNumber >= origin.answeredBelow), { seq, origin }]
-        // Rebuilt from its record, as after a snapshot or a restart.
+        // Rebuild the session from its stored record, as after a snapshot or a restart.
         if (i === copiedAt) live = LiveSession.of(live.record)
         expect(live.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
         expect(live.count).toBe(list.length)

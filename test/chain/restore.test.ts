@@ -61,8 +61,8 @@ describe('recovery', () => {
       const rng = new Rng(seed)
       const { world, clients } = walk({ seed, steps: 250 })
       for (const { log, store } of world.servers) {
-        // Skip a log whose start was dropped. It can be replayed only onto a recent state of the store, and
-        // this test picks any state.
+        // Skip a log whose oldest records were deleted. Such a log can be replayed only onto a recent state
+        // of the store, but this test picks a random state.
         if (log.droppedUpTo > 0) continue
         for (let i = 0; i < 12; i++) {
           const records = log.records.slice(0, rng.below(log.records.length + 1))

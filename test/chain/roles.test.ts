@@ -24,7 +24,10 @@ type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessa
  */
 type Expected = string
 
-/** Four servers; n1, n2 and n3 are members, entry 1 is committed, entry 2 is dirty everywhere. */
+/**
+ * Creates four servers, and returns the one that has the given role. Unless the role is `only`, n1, n2 and n3
+ * form the chain, entry 1 is committed, and entry 2 is dirty at every member.
+ */
 function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   const only = role === 'only'
   const world = new ChainWorld({ seed: 1, servers: 4, members: only ? 1 : 3 })

@@ -1,4 +1,7 @@
-/** The requests and pages by which one head copies slots from another one (ARCHITECTURE §3.4). */
+/**
+ * Tests how the head of one chain copies the keys of moving slots from the head of another chain, page by
+ * page (ARCHITECTURE §3.4).
+ */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'

@@ -1,6 +1,6 @@
 /**
- * A program (such as a Redis script) may use keys that it has not declared. After its run, these keys must
- * get the same checks as its declared keys.
+ * A program (such as a Redis script) may use keys that it has not declared. After the program has run, the
+ * replica must check these keys in the same way as the declared keys.
  */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
@@ -38,8 +38,8 @@ const MOVE: SlotMove = {
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
 /**
- * A fake program runner. The program is the name of a key, and its result is the key's value. With a `+`, the
- * program also sets the key.
+ * A fake runner of scripts (programs). A script's text is just the name of a key, and the script returns that
+ * key's value. If the text begins with `+`, the script also sets the key.
  */
 const programRunner: ProgramRunner = ({ payload }, state) => {
   const text = Buffer.from(payload).toString('latin1')

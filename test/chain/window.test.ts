@@ -46,8 +46,8 @@ function bytesOf(messages: readonly ChainMessage[]): number {
 }
 
 /**
- * Creates the only member of a chain, for tests in which a joining server requests all its data and does not
- * acknowledge what it receives.
+ * Creates the only member of a chain. In these tests, a joining server requests all data from that member,
+ * but does not acknowledge what it receives.
  */
 function soleMember() {
   const replica = createReplica({ chain: asChainId('c0'), self: n1, incarnation, store: new MemoryStore() })
@@ -125,7 +125,7 @@ test('entries and pages of a snapshot together stay below it, too; confirmations
   const { replica, sent, out, put, commitAll, link } = soleMember()
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()
-  // The joiner's position is not in this log, so it gets a whole snapshot.
+  // The joining server reports a position that is not in this member's log, so it is sent a whole snapshot.
   link({ epoch: asEpoch(1), seq: asSeq(99) }, -1)
   for (let i = 0; i < 20; i++) put(`dirty/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)

@@ -119,7 +119,8 @@ export function mixed(): Verdict {
 }
 
 /**
- * A long history of many keys. The key with the index `bad` fails, and its smallest failing history is short.
+ * Builds the checker's verdict on a long history of many keys. The history of the key with the index `bad` is
+ * not linearizable, and a few operations are enough to show that.
  */
 export function long(count: number, keys: number, bad: number | null): Verdict {
   const parts = Array.from({ length: keys }, (_, key) =>

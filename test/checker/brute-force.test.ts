@@ -19,8 +19,8 @@ const withoutVersions = (calls: readonly Call[]) =>
   calls.filter(({ input }) => !JSON.stringify(input).includes('"version"'))
 
 /**
- * True for a transaction that wrote several keys at a version that no answer revealed. The checker does not
- * remember that these keys have the same version, so it may accept a wrong history.
+ * True for a transaction that wrote several keys, if no answer revealed the version that it gave them. The
+ * checker does not remember that these keys share one version, so it may accept a wrong history.
  */
 const leavesVersionsOpen = ({ input, output }: Operation) =>
   typeof input === 'object' &&

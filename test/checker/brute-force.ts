@@ -1,6 +1,6 @@
 import type { KvExpect, KvInput, KvOutput, KvVersioned, Operation } from '../../sim/checker/operations.ts'
 
-/** A fully known state of the store. Every version that no client has seen has a guessed value. */
+/** One possible state of the store. If no client has seen a key's version, the version is a guess. */
 type Store = ReadonlyMap<string, { readonly value: string | null; readonly version: number }>
 
 /**

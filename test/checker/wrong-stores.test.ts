@@ -227,7 +227,8 @@ describe('right stores with operations that stay open for long', () => {
 
 describe('limits', () => {
   /**
-   * Twenty writes at once, each of them read, and a value that was never written: every order must be tried.
+   * A history that is very slow to check: twenty concurrent writes, a read of each value, and then a read of
+   * a value that was never written. The checker must try every order before it can reject the history.
    */
   const operations = historyOf([
     ...Array.from({ length: 20 }, (_, i) => op(`p${i}`, 0, 100, put('k', `v${i}`), {})),

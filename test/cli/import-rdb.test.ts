@@ -72,7 +72,10 @@ function recipe(heading: string): Promise<Ended> {
   return shell(block.replaceAll(/-h (old|new) -p 6379/g, `-p ${real.port}`))
 }
 
-/** Sends the commands from which all fixtures were made, and more of them. */
+/**
+ * Fills a server with the commands from which all RDB test files were made, and then with the commands in
+ * `more`.
+ */
 async function fill(port: number, more: readonly string[] = []): Promise<void> {
   const wire = await RedisWire.open(port)
   for (const line of [...more, ...readFileSync(fixture('common.txt'), 'latin1').trim().split('\n')]) {

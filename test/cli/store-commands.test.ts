@@ -13,7 +13,7 @@ let servers = ''
 let client: Client
 let directory = ''
 
-/** Fake servers, so that the commands are tested and not the cluster. Keys of the tests do not overlap. */
+/** Start fake servers, because only the commands are under test. Each test uses its own keys. */
 beforeAll(async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: NAMES })]))
   const addresses: Record<string, { host: string; port: number; zone: string }> = {}

@@ -14,8 +14,8 @@ function rng(seed: number): () => number {
 }
 
 /**
- * Definite refusals, after which the write may be retried. An expired session is not listed, because then the
- * outcome of the write stays unknown.
+ * Errors that guarantee that a write was not applied, so it may be retried. The error for an expired session
+ * is not listed, because it leaves the outcome of the write unknown.
  */
 const REFUSALS: readonly ErrorCode[] = ['OVERLOADED', 'NOT_SERVING', 'NOT_HEAD', 'STALE_EPOCH']
 

@@ -1,4 +1,4 @@
-/** Hashes and scripts of the native client, at a real server. */
+/** Tests the hash commands and scripts of our own client library against a real server. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type Change, type Client, connect, StoreError, type Watch } from '../../client/index.ts'
 import { type KeyCommand, scanMembers } from '../../client/key-commands.ts'

@@ -11,8 +11,9 @@ const at = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
 const CHANGE = { ...at(31), key: asKey('k'), value: Uint8Array.of(1), expiresAtWallMs: asMillis(0) }
 
 /**
- * @param c1 - `fromSeq`: where the watch begins in c1, which has been removed. `pageAt`: the seq at which the
- * watch reads a snapshot of c1, which still exists.
+ * Creates a watch on the chains c0 and c1.
+ * @param c1 - with `fromSeq`, the chain c1 has been removed, and the watch begins at that seq. With `pageAt`,
+ * c1 still exists, and the watch reads a snapshot of it at that seq.
  */
 function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
   const snapshot = 'pageAt' in c1

@@ -47,8 +47,8 @@ test('what is written once it is ready, in order, with what a transaction wrote 
   expect([second?.key, second?.text()]).toEqual(['a:2', 'both'])
   expect([third?.key, third?.deleted, third?.seq]).toEqual(['a:1', true, second?.seq])
   expect((await watch.next()).done).toBe(true)
-  // The first watch ended before its last change counted as processed. So a watch that resumes at its
-  // position repeats that whole log entry, which has two changes.
+  // The first watch was closed before it marked its last change as processed. So a watch that resumes from
+  // the first watch's position repeats the log entry of that change. The entry has two changes.
   const again = await take(client.watch('a:', { fromSeq: watch.positions }), 2)
   expect(again.map(({ key, seq }) => `${seq} ${key}`)).toEqual(
     [second, third].map((c) => `${c?.seq} ${c?.key}`),

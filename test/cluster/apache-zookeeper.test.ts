@@ -121,8 +121,8 @@ async function recipesThere(clients: readonly [CoordinatorClient, CoordinatorCli
 }
 
 /**
- * Reads only the answer to the handshake, because such a short session may expire before a request is
- * answered.
+ * Returns the shortest session timeout that the server grants. It reads only the answer to the handshake,
+ * because so short a session may expire before a request is answered.
  */
 async function shortestSessionMs(server: string): Promise<number> {
   const address = addressIn(server)

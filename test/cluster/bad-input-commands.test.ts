@@ -1,4 +1,7 @@
-/** Tests invalid and oversized commands, sent through the client library and also past its checks. */
+/**
+ * Tests invalid and oversized commands. Some are sent through the client library, and some over a raw
+ * connection that bypasses the library's checks.
+ */
 import { describe, expect, test } from 'vitest'
 import { type Client, StoreError } from '../../client/index.ts'
 import { asKey, asMillis, asRequestNumber, asSessionId } from '../../protocol/ids.ts'
@@ -216,7 +219,8 @@ describe('numbers', () => {
     const before = linesOf().length
     const rawClient = await rawClientAtHead()
     await until('it is greeted', () => rawClient.isGreeted)
-    // The fields of a scan request: client family, kind, call, chain, strong, no token, prefix, after, limit.
+    // The fields of a scan request: message family (client), kind (scan), call number, chain, consistency
+    // (strong), `atLeast` (none), prefix, `after` (none), limit.
     rawClient.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, wrong))
     await until('it is cut off', () => rawClient.isClosed)
     await until('the log says so', () => linesOf().length > before)

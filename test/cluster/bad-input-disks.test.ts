@@ -77,7 +77,10 @@ describe('logs', () => {
     return cluster.coordinators.find(({ name }) => name !== leader)?.name ?? ''
   }
 
-  /** Checks the keys at every replica, because the client spreads its reads over the replicas. */
+  /**
+   * Checks the values of all keys. It reads them three times to reach every replica, because the client
+   * spreads its reads over the replicas.
+   */
   async function checkAll(): Promise<void> {
     for (let round = 0; round < 3; round++) {
       const values = await client.getMany(Array.from({ length: KEYS }, (_, n) => `key/${n}`))
@@ -206,8 +209,8 @@ test.skipIf(!MAY_MOUNT)(
       await client.put('without n2', 'x')
 
       expect(await cluster.process('n2').stop()).toBe(0)
-      // Fill the disk again, because the stop may have freed space: a log that had not failed releases the
-      // space that it had reserved.
+      // Fill the disk again, because stopping the server may have freed space: a log that has not failed
+      // releases its reserved space when it closes.
       expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
       expect(await refusalOf(cluster.process('n2'))).toMatch(/ENOSPC/)
       execFileSync('mount', ['-o', 'remount,size=200m', disk])

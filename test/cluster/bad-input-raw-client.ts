@@ -1,4 +1,7 @@
-/** A hostile client: it sends arbitrary bytes over a plain socket, past every check of a client library. */
+/**
+ * A hostile client. It sends arbitrary bytes over a plain socket, and so bypasses the checks of the client
+ * library.
+ */
 
 import { connect, type Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, expect } from 'vitest'

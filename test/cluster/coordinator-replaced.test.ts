@@ -7,6 +7,7 @@ test('voters are replaced, the leader among them, while writes go on: none waits
 }, async () => {
   const { longestMs, writes } = await replaceVoters(builtEntry())
   console.log(`longest wait of ${writes} writes: ${longestMs.toFixed(0)} ms`)
-  // On an idle machine the wait is far shorter, because a leaving member closes its clients' connections.
+  // On an idle machine the longest wait is far below this limit, because a leaving coordinator closes its
+  // clients' connections.
   expect(longestMs).toBeLessThan(5000)
 })

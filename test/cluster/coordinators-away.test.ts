@@ -60,11 +60,12 @@ test(
 )
 
 /**
+ * Checks that a paused server returns no stale value:
  * 1. A server is paused while it has a clean key and a lease.
  * 2. Its session expires. The other servers continue and overwrite the key.
- * 3. When it wakes up, reads of that key are waiting in its sockets, and more arrive until it has joined
- *    again. It must refuse them or return the new value, although its own state still says that it is a
- *    member and that the key is clean (trap 2).
+ * 3. When the server wakes up, reads of that key are waiting in its sockets, and more arrive until it has
+ *    joined again. It must refuse them or return the new value, although its own state still says that it is
+ *    a member and that the key is clean.
  */
 async function pauseMember(test: TestCluster, position: Position): Promise<void> {
   const { cluster } = test

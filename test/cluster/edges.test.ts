@@ -1,6 +1,6 @@
 /**
- * Checks that all parts can read whatever one of them accepts: every command with every field at its limits,
- * then restarts, a join, a backup and a restore.
+ * Checks that data which one part of the system accepts can be read by all other parts. It sends every
+ * command with each field at its limits. Then come restarts, a join, a backup and a restore.
  */
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
@@ -62,7 +62,7 @@ async function tree(client: Listeners['znodes']): Promise<string[]> {
   )
 }
 
-/** An idle machine needs twenty seconds for everything. This timeout allows for a busy machine. */
+/** The whole test takes twenty seconds on an idle machine. This timeout allows for a busy machine. */
 const PATIENCE_MS = 300_000
 
 /** Number of maximum-size values that are kept for the later steps. */

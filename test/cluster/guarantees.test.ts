@@ -64,7 +64,10 @@ async function pipelineAcrossMove(coordinators: Coordinators, first: string) {
   )
 }
 
-/** Connects a client to the member `first`. A client skips that member while the member has no leader. */
+/**
+ * Connects a client to the coordinator named `first`. While that coordinator has no leader, a new client
+ * connects to another one instead.
+ */
 async function connectedTo({ client: open }: Coordinators, first: string): Promise<LocatedClient> {
   let located = open({ first })
   await until(`a client is connected to ${first}`, async () => {
@@ -92,7 +95,8 @@ test('a session keeps its promises', { timeout: STORY_TIMEOUT_MS }, () =>
   withCoordinators(async (coordinators) => {
     const { client: open, leader, follower, untilServing } = coordinators
 
-    // FIFO client order, and sessions that survive the death of their member: a follower, then the leader.
+    // A session must survive the death of its coordinator, and its requests must stay in order. First a
+    // follower dies, then the leader.
     await pipelineAcrossMove(coordinators, await follower())
     await untilServing()
     await pipelineAcrossMove(coordinators, await leader())

@@ -8,7 +8,8 @@ import threading
 
 from kazoo.client import KazooClient
 
-# kazoo would find buffered data at its next ping, after a third of the session timeout. WAIT is shorter.
+# WAIT is shorter than a third of the session timeout. After that time kazoo sends a ping, and would then also
+# find any reply that it had left unread in its TLS buffer.
 TIMEOUT = 40
 WAIT = 10
 

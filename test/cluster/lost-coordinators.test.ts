@@ -165,8 +165,8 @@ test(
       await until('every server has a lease', () => allLeased(cluster))
       await cluster.untilWhole()
 
-      // The lost coordinators return and elect a leader. While no other coordinators answer, the data servers
-      // can reach only these.
+      // The coordinators that were considered lost start again, and elect their own leader. The data servers
+      // can reach only them for as long as no other coordinator answers.
       for (const process of lost) process.start()
       await until('the lost ones have a leader', async () => {
         const statuses = await Promise.all(lost.map((process) => cluster.coordinatorStatus(process.name)))

@@ -194,7 +194,8 @@ test(
       await client.put('kept', 'by the last')
       await cluster.process(middle).kill()
 
-      // Restart a former member. It has less data than the last member, so the chain must stay down.
+      // Restart a server that left the chain earlier. It has less data than the chain's last surviving member
+      // had, so the chain must stay down.
       cluster.process(head).start()
       await until('the manager says what it waits for', async () =>
         (await waiting(test)).includes(`waits for ${middle} to return with its data`),

@@ -22,9 +22,12 @@ export const lineAbout = (field: 'hint' | 'stamp') => JSON.stringify({ level: 30
 /** A change of one compiled module. */
 interface Patch {
   readonly file: string
-  /** Code that comes before the module's own. */
+  /** Code to insert at the top of the module. */
   readonly header?: string
-  /** Each text must occur in the module. In its replacement, `$&` stands for the text. */
+  /**
+   * Pairs of a text and its replacement. Each text must occur in the module. In a replacement, `$&` stands
+   * for the text.
+   */
   readonly replace: readonly (readonly [text: string, replacement: string])[]
 }
 

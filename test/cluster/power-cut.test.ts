@@ -62,7 +62,7 @@ test(
   { timeout: STORY_TIMEOUT_MS },
   () =>
     // The session timeout is long, so that all servers are dead before any session expires. The session of
-    // the first server still expires well before the others.
+    // the server that dies first still expires well before the other sessions.
     withCluster({ coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster, connect }) => {
       await cluster.untilWhole()
       const [first, ...others] = cluster.servers

@@ -1,4 +1,7 @@
-/** Client libraries of other projects against three coordinators, which are killed meanwhile. */
+/**
+ * Tests ZooKeeper client libraries of other projects against three of our coordinators. Coordinators are
+ * killed during the tests.
+ */
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -88,8 +91,8 @@ async function nodeClient({ addresses, leader, killAndRestart }: Coordinators): 
     client.create('/npm/n-', Buffer.alloc(0), EPHEMERAL_SEQUENTIAL, done),
   )
   const events: { name: string; path: string }[] = []
-  // This client registers a watch only when the reply arrives. So set the watch before the kill: a later
-  // request might be answered after the write.
+  // Set the watch before the leader is killed. This library registers a watch only when the reply to
+  // `getData` arrives. After the kill, that reply might arrive later than the write below.
   await called((done) => client.getData('/npm', (event) => events.push(event), done))
   await killAndRestart(await leader())
   await called((done) => client.setData('/npm', Buffer.from('1'), -1, done))

@@ -127,7 +127,8 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
     'ioredis:': load((key) => ioredis.incr(key)),
     'node-redis:': load((key) => nodeRedis.incr(`node-redis:${key}`).then(Number)),
   }
-  // c0 keeps some slots, because node-redis drops a server without slots, with the requests in flight to it.
+  // Leave some slots in c0. The library node-redis disconnects from a server that has no slots, and loses the
+  // requests in flight to it.
   await catenary('slots', 'move', '100-9000', '--to', 'c2', '--wait')
   await catenary('slots', 'move', '4000-4999,5000', '--to', 'c0', '--wait')
   python.child.stdin?.end()
@@ -151,7 +152,8 @@ test('slots move under load: no client sees an error, nothing is lost, nothing c
     const counts = [...(await end())].map(([key, count]) => [prefix === 'count:' ? key : prefix + key, count])
     expect(await countsOf(client, prefix)).toEqual(new Map(counts as [string, number][]))
   }
-  // The moves have flushed the stores to the disk, and balancing needs their sizes.
+  // Balancing needs the size of each chain. The slot moves have flushed the stores to the disk, so the
+  // servers must now report these sizes.
   const tree = coordinator({ servers: testing.cluster.coordinatorAddresses })
   const told = async () =>
     registrationFromJson(Buffer.from((await tree.getData(serverPath('n1'))).data).toString())

@@ -141,11 +141,12 @@ test(
     const shape = { servers: 3, chains: 2, replication: 1, coordinators: 1, durability: 'memory' } as const
     const proxied = await startTestCluster({ ...shape, redis: 'proxy' })
     try {
-      // Both chains may be running on other servers before n1 has started.
+      // Retry the connection, because the cluster can be ready before n1 has started: both chains may run on
+      // other servers.
       const wire = await vi.waitFor(() => RedisWire.open(proxied.cluster.redisPort('n1')), PATIENCE)
       await vi.waitFor(async () => expect(await wire.ask('SET', 'up', '1')).toBe('+OK\r\n'), PATIENCE)
-      // The key `up` shows only that one of the two chains serves. So retry each write, in case its key
-      // belongs to the other chain.
+      // The write of `up` proves only that one of the two chains is ready. So retry each of the next writes,
+      // in case its key belongs to the other chain.
       const set = async (i: number) => expect(await wire.ask('SET', `key:${i}`, `${i}`)).toBe('+OK\r\n')
       for (let i = 0; i < 20; i++) await vi.waitFor(() => set(i), PATIENCE)
       wire.send(

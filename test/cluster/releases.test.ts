@@ -22,7 +22,8 @@ interface Contents {
 const FOLDER = join(import.meta.dirname, '..', 'releases')
 const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
 /**
- * Releases whose data is refused. The second is a build with the version 0.2.0 but the session ids of 0.1.0.
+ * Releases whose data this version refuses to open. The second is a build that is labelled 0.2.0 but still
+ * uses the session ids of 0.1.0.
  */
 const REFUSED = ['0.1.0', '0.2.0-e50e010d']
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
@@ -148,8 +149,8 @@ test('restore --tree brings back none of the orders that the old cluster had', (
     const tree = coordinator()
     const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
     const file = join(cluster.options.directory, 'orders.backup')
-    // Znodes in the places of orders for the chain manager. They are not orders that it could carry out and
-    // delete, so they are still there for the backup.
+    // Create znodes at the paths where operators store orders for the chain manager. The manager cannot carry
+    // out these orders, so it does not delete them, and they still exist at the backup.
     const orders = [`${PATHS.slotOrders}/move-1`, `${PATHS.drain}/n2`, `${PATHS.orders}/later`]
     for (const path of [...orders, '/application']) await tree.ensurePath(path)
     expect((await catenary(['backup', 'take', file], { env })).status).toBe(0)

@@ -81,12 +81,13 @@ describe('a cluster with a secret', () => {
     expect(await exported(join(directory, 'all.ndjson'))).toMatchObject({ status: 0 })
     expect(await catenary('backup', join(directory, 'all.backup'))).toMatchObject({ status: 0 })
     const listed = () => readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    // A store gets its file with its first batch, some seconds after its first write.
+    // Wait for a store's data file. It is created when the store first flushes to disk, some seconds after
+    // the first write.
     await expect.poll(listed, { timeout: 30_000 }).toContainEqual(expect.stringMatching(/data\.mdb$/))
     const names = listed()
     for (const kind of [/\.wal$/, /n1\.log$/, /all\.backup$/, /identity\.json$/])
       expect(names.some((name) => kind.test(name))).toBe(true)
-    // The files of other stores are being created, so a temporary one may be gone by now.
+    // Other stores may still be creating their files, so a temporary file in the list may no longer exist.
     const modeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.mode ?? 0
     const open = names.filter((name) => (modeOf(name) & 0o077) !== 0)
     expect(open).toEqual([])

@@ -24,7 +24,10 @@ function durabilityOf(system: System) {
   return durability
 }
 
-/** JetStream's reads may be stale. Every other store must return an acknowledged write at once. */
+/**
+ * Checks that an acknowledged write can be read immediately. JetStream is the exception, because its reads
+ * may be stale.
+ */
 async function expectValue(system: System, reader: Reader, key: string, value: Uint8Array) {
   if (system.id === 'jetstream') await expect.poll(() => reader.get(key)).toEqual(value)
   else expect(await reader.get(key)).toEqual(value)

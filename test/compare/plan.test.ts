@@ -28,7 +28,7 @@ describe('a plan', () => {
     )
     for (const order of orders.slice(0, 3))
       expect(order.split(',').sort()).toEqual(systems.map(({ id }) => id).sort())
-    // The main results get five rounds, and the other results only three.
+    // The main results are measured in five rounds, and the other results in only three.
     for (const order of orders.slice(3)) expect(order).not.toContain('catenary-raft-lease')
     expect(new Set(orders).size).toBeGreaterThan(3)
   })

@@ -112,7 +112,7 @@ describe.each([
     return subject
   }
 
-  /** Runs the checks at once, while a batch is being written, after it, and after a restart. */
+  /** Runs `check` four times: immediately, during a flush to disk, after the flush, and after a restart. */
   async function everywhere(subject: Subject, check: (store: CleanStore) => void): Promise<void> {
     check(subject.store)
     for (const how of ['begin-batch', 'flush', 'reopen'] as const) {
@@ -453,8 +453,8 @@ function step() {
       arbitrary: fc.record({
         type: fc.constant('apply' as const),
         writes: fc.array(write(), { maxLength: 4 }),
-        // How many seqs to go back. This happens when entries are replayed over a snapshot that already has
-        // some of their effects.
+        // How far the next entry's seq goes backwards. Seqs go backwards when entries are replayed onto a
+        // snapshot that already has some of their effects.
         back: fc.constantFrom(0, 0, 0, 1, 3),
         request: fc.option(fc.tuple(sessionNumber, fc.integer({ min: 1, max: 3 }))),
         sessions: fc.constantFrom(

@@ -1,6 +1,6 @@
 /**
- * Tests that unauthenticated clients at a server's own address cannot use up the connection slots that the
- * server needs.
+ * Tests that unauthenticated clients cannot lock a data server out of a coordinator. They connect from the
+ * server's own address, and try to use up the connections allowed for that address.
  */
 import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'

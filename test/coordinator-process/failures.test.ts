@@ -128,7 +128,7 @@ test('a member that was away for long gets a snapshot, and then everything else'
   expect(ensemble.at(away).status().snapshotIndex).toBeGreaterThan(800)
   const there = await ensemble.connect(away, { session: client.session, lastZxid: client.lastZxid })
   expect((await there.children('/data'))?.length).toBe(1_000)
-  // The member has stored what it received, and restarts from it.
+  // The coordinator has stored the snapshot that it received, and must be able to restart from it.
   await ensemble.down(away)
   await ensemble.up(away)
   await eventually('it has caught up again', () => ensemble.at(away).status().znodes >= 1_000)

@@ -1,6 +1,6 @@
 /**
- * Tests the limits on what unauthenticated clients can store, and that the cluster still works when they are
- * reached.
+ * Tests the limits on what unauthenticated clients can store. The cluster must still work when these limits
+ * are reached.
  */
 import { afterEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'

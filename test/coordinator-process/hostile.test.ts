@@ -63,8 +63,8 @@ test('noise at the peer port ends that connection and harms nobody', async () =>
 })
 
 test('a client that never reads is closed; others do not wait for it', async () => {
-  // Use a separate ensemble. On a busy machine, its short timeout would also disconnect the clients of other
-  // tests while they read long answers.
+  // Use a separate ensemble for the short timeout. On a busy machine, this timeout would also disconnect the
+  // clients of other tests while they read long answers.
   const impatient = await Ensemble.start(1, { slowClientMs: 3_000 })
   const [client, deaf] = [await impatient.connect(1, LONG), await impatient.connect(1, LONG)]
   await client.create('/big', 'x'.repeat(500_000))
@@ -106,7 +106,7 @@ test('a short request for a very long answer gets the part that is reasonable', 
   const results = response?.results ?? []
   const data = results.filter(({ type }) => type === 'getData')
   expect(results.length).toBe(20_000)
-  expect(data.length).toBe(34) // the answer that exceeds 16 MiB is the last one
+  expect(data.length).toBe(34) // reads are answered until their total exceeds 16 MiB
   expect(results.at(-1)).toEqual({ type: 'error', err: ZK_ERRORS.ThrottledOp })
 })
 

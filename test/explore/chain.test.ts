@@ -34,9 +34,9 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
 })
 
 /**
- * In these scopes (bounds on the numbers of events), the model checker does not try every order. Requests and
- * faults happen at every possible moment. Other events run in one fixed order, except that some may be
- * delayed.
+ * In these cases the model checker tries only some orders of events. Requests and faults happen at every
+ * possible moment. All other events run in one fixed order, although some may be delayed. A `scope` limits
+ * the number of events of each kind.
  */
 test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
   [

@@ -17,9 +17,9 @@ export const traceOf = ({ violation }: Search): string =>
     : [...violation.steps.map((lines) => lines.join('\n')), violation.message].join('\n')
 
 /**
- * Stops the model checker from merging equal states: a process's state is identified by all events that it
- * has received. Comparing runs with and without this wrapper shows whether states are merged that really
- * differ.
+ * Stops the model checker from merging equal states, by identifying a process's state with the list of all
+ * events that it has received. If a run with this wrapper differs from a run without it, the checker wrongly
+ * merges different states.
  */
 export const unmerged: Wrap = <Node extends object, Event, Effects, Summary>(
   machine: LocalMachine<Node, Event, Effects, Summary>,

@@ -75,7 +75,7 @@ export function zookeeperFrames(rng: Rng, known: readonly KnownSession[]): Reque
   return { bytes: joined(greeting, ...frames), right: frames.length - mutated, mutated }
 }
 
-/** Remembers the session that a coordinator has opened, for clients that resume it. */
+/** Remembers a session that a coordinator has opened, so that later hostile clients can resume it. */
 export function rememberSession(known: KnownSession[], answer: Uint8Array): void {
   const length = answer[3] ?? 0
   // Ignore an answer that opens no session, such as the text that answers a four-letter command.

@@ -44,7 +44,8 @@ export interface FuzzCounts {
   readonly mutated: number
   readonly replayed: number
   /**
-   * Number of connections that the server rightly closed, and the number of those whose reason is in a log.
+   * Two counts: the connections that the server rightly closed, and how many of them have their reason in a
+   * log.
    */
   readonly refused: number
   readonly explained: number
@@ -170,7 +171,7 @@ class Run {
 
   #make(number: number): Visit {
     const { servers, cluster, coordinator, credentials } = this.#target
-    // The head has the most to do, so it is visited most.
+    // Attack the head most often, because it has the most work to do.
     const server = servers[number % 4 === 0 ? servers.length - 1 : 0] ?? ''
     const members = servers.filter((name) => name !== server)
     const sessions = this.#sessions
@@ -180,8 +181,8 @@ class Run {
     if (listeners !== 'native') return maker.requests(listeners)
     const before = this.#before
     const made = maker.visit(before)
-    // A connection's bytes are replayed at most once. Two replays would use the same client name, and the
-    // server would close one in favour of the other.
+    // Replay a connection's bytes at most once. Two replays would use the same client name, and the server
+    // would close the older of the two connections.
     if (made.replayed > 0) this.#before = null
     return made
   }

@@ -9,7 +9,10 @@ import type { Visit } from './visit-maker.ts'
 const PATIENCE_MS = 20_000
 /** A client that reads nothing disconnects after this time. */
 const DEAF_MS = 500
-/** The client uses many addresses, because a port that was used a moment ago cannot be used again. */
+/**
+ * Number of source addresses that the client uses. One would not be enough, because a source port cannot be
+ * reused right after its connection closes.
+ */
 const ADDRESSES = 100
 
 export interface Visited {

@@ -10,9 +10,12 @@ export interface Requests {
 
 /** What a mutation needs to know about the format of the bytes. */
 interface Matter {
-  /** The header's length. The header is rarely mutated, because a wrong header hides the bytes after it. */
+  /**
+   * The header's length. The header is rarely mutated, because after a wrong header the server does not parse
+   * the remaining bytes.
+   */
   readonly headerBytes: number
-  /** Numbers that a mutation may write over four bytes. */
+  /** 32-bit numbers with which a mutation may overwrite four bytes. */
   readonly numbers: readonly number[]
   /** Other bytes in the same format, which a mutation may insert. */
   readonly other: Uint8Array

@@ -25,8 +25,8 @@ import { changedOnce, randomBytes } from './mutations.ts'
 
 const NUMBERS = [0, 1, 2, 3, 7, 127, 128, 2 ** 31 - 1, 2 ** 32, 2 ** 40, Number.MAX_SAFE_INTEGER]
 /**
- * Values that a mutation may write over four bytes of a payload: common integers, and byte patterns that end
- * a long variable-length number.
+ * 32-bit values with which a mutation may overwrite four bytes of a payload: common integers, and byte
+ * patterns that end a long varint.
  */
 const INTS = [0, 1, -1, 0x7f7f7f7f, -0x7f7f7f80, 0x80808080, 0x01ffffff, 0x00010203, 0xff]
 const CHAINS = ['c0', 'c0', 'c0', 'c0', 'c0', 'c1', 'listeners', '', '../..', '__proto__', 'x'.repeat(300)]
@@ -197,7 +197,10 @@ export class PayloadMaker {
     return { type: 'read', call, chain, command, options: this.#readOptions() }
   }
 
-  /** Mostly returns null, because a request with an unknown session costs a log entry. */
+  /**
+   * Picks the session and request number of a write. It mostly returns null (no session), because each
+   * request with an unknown session adds a log entry.
+   */
   #identity(): RequestIdentity | null {
     if (this.#rng.chance(0.95)) return null
     const [requestNumber, answeredBelow] = [asRequestNumber(this.#number()), asRequestNumber(this.#number())]

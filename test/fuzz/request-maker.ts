@@ -62,7 +62,8 @@ const LINES = [
 ]
 const KEYS = 50
 /**
- * Four-byte patterns that a mutation may write: digits, line ends, a line end with type markers, and zeros.
+ * Patterns with which a mutation may overwrite four bytes: digits, line ends, a line end followed by `*$`,
+ * and zeros.
  */
 const NUMBERS = [0x39393939, 0x0d0a0d0a, 0x0d0a2a24, 0]
 const REQUESTS_MAX = 60

@@ -21,7 +21,7 @@ export type ListenerName = 'native' | 'peer' | 'http' | 'redis' | 'zookeeper'
 
 /** The way in which a connection must end. */
 export type Ending =
-  /** The other side closes it, and writes the reason to its log. */
+  /** The server closes the connection, and writes the reason to its log. */
   | { readonly type: 'refused'; readonly reason: RegExp }
   /** The last request is answered, so the server has read and accepted everything before it. */
   | { readonly type: 'answered'; readonly call: number }
@@ -80,8 +80,8 @@ const REQUESTS = {
 /** Share of the clients that never read their answers. */
 const DEAF_SHARE = 0.04
 /**
- * The lowest call number of a fence. A fence is the last request on a hostile connection: its answer shows
- * that the server has read everything before it. No other request has such a high number.
+ * Call numbers from this value up are reserved for fences. A fence is the last request on a hostile
+ * connection: its answer shows that the server has read everything before it.
  */
 const FENCES = 2 ** 45
 const INPUTS_MAX = 30
@@ -199,7 +199,10 @@ export class VisitMaker {
     return { listener: 'native', server, pieces: this.#inPieces(joined(...frames)), ...counts, ending }
   }
 
-  /** Mostly generates payloads that can be decoded, because they reach more of the server's code. */
+  /**
+   * Generates a payload, and prefers one that can be decoded, because such payloads reach more of the
+   * server's code.
+   */
   #hostilePayload(): Uint8Array {
     let payload = this.#anyHostilePayload()
     for (let left = TRIES; left > 0 && refusalOf(payload) !== null; left--)
@@ -268,7 +271,10 @@ export class VisitMaker {
     return this.#one([bytes], { type: 'refused', reason: /frame of \d+ bytes/ })
   }
 
-  /** Impersonates a member in a cluster without authentication. The messages must still have no effect. */
+  /**
+   * Connects under the name of a chain member, in a cluster without authentication. The messages that it
+   * sends must have no effect even so.
+   */
   #inMembersName(): Visit {
     const rng = this.#rng
     const hello = this.#hello({ from: rng.pick(this.#around.members), listens: true })

@@ -52,9 +52,9 @@ export abstract class Witness {
 
 export class NativeWitness extends Witness {
   readonly #client: Client
-  /** Prefix of its keys. */
+  /** The prefix of this client's keys. */
   readonly #prefix: string
-  /** Values that it must read, by key. */
+  /** The value that this client expects to read, for each key. */
   readonly #written = new Map<string, string>()
   readonly #isSecured: boolean
   #number = 0
@@ -128,7 +128,10 @@ export class NativeWitness extends Witness {
 /** Matches a complete answer, right or wrong, so that the Redis client can stop waiting. */
 const WHOLE = /^\+OK\r\n(\$-1\r\n|\$\d+\r\n[^\r]*\r\n)$|-/
 
-/** Sets its own key and reads it back. A FLUSHALL of another client may come between. */
+/**
+ * A Redis client that sets its own key and reads it back. Another client's FLUSHALL may delete the key in
+ * between.
+ */
 class RedisWitness extends Witness {
   readonly #socket
   readonly #chunks: AsyncIterator<Buffer>
@@ -160,7 +163,10 @@ class RedisWitness extends Witness {
   }
 }
 
-/** Reads its znode with a watch, and changes it: the event comes before the reply. */
+/**
+ * A ZooKeeper client that sets a watch on its own znode, and then changes the znode. The watch event must
+ * arrive before the reply to the change.
+ */
 class ZnodeWitness extends Witness {
   readonly #zk
   #version = 0

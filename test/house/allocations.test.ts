@@ -4,7 +4,10 @@ import { expect, test } from 'vitest'
 import type { Allocations } from '../bench/allocations.ts'
 import { builtEntry } from '../support/cluster.ts'
 
-/** Two runs differ by less than half a percent if no code is optimized and no garbage is collected. */
+/**
+ * Node.js flags that turn off code optimization and avoid garbage collection. With them, the allocated bytes
+ * of two runs differ by less than half a percent.
+ */
 const STEADY = [
   '--expose-gc',
   '--no-opt',
@@ -20,7 +23,8 @@ test('the hot paths allocate no more than they did', () => {
     env: { PATH: process.env['PATH'] },
   })
   const { readBytes, writeBytes } = JSON.parse(out) as Allocations
-  // Measured with Node 20.20; another version may lay out its objects differently.
+  // The limits below were measured with Node 20.20. Other versions get more slack, because they may lay out
+  // objects differently.
   const slack = process.version.startsWith('v20.') ? 1.1 : 1.5
   expect(readBytes).toBeLessThan(2_025 * slack)
   expect(writeBytes).toBeLessThan(8_910 * slack)

@@ -7,8 +7,8 @@ const BUILD =
   "const { mkdirSync, writeFileSync } = require('node:fs'); mkdirSync('dist', { recursive: true }); writeFileSync('dist/.tsbuildinfo', '')"
 
 /**
- * Creates a package with a fake build command. Like the compiler, it writes the file that marks the time of
- * the build. Then it exits with `status`.
+ * Creates a package with a fake build command. Like the compiler, the command writes the file that marks the
+ * time of the build. Then the command exits with `status`.
  */
 function packageTree(status: number): string {
   const root = tree({ 'chain/a.ts': '', 'build.cjs': `${BUILD}; process.exitCode = ${status}` })

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { runScript, tree } from './tree.ts'
 
-// The names are invented, so that the script does not count this file as a test of a real invariant.
+// The invariant names here are invented. With real names, check-invariants.mjs would count this file as a
+// test of those invariants.
 const WELL = {
   'protocol/invariants.ts': `
     export const INVARIANTS = {

@@ -43,7 +43,7 @@ export async function runScriptHere(name: string, ...args: string[]): Promise<Ou
   process.argv = [process.execPath, join(SCRIPTS, name), ...args]
   process.exitCode = 0
   try {
-    // The query makes Node.js evaluate the module anew.
+    // The unique `?run=` suffix makes Node.js evaluate the module again, instead of using its cached copy.
     await import(/* @vite-ignore */ `${join(SCRIPTS, name)}?run=${++runs}`)
     return { status: process.exitCode, lines: spies.flatMap(({ mock }) => mock.calls.map(String)) }
   } finally {

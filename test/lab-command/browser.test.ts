@@ -16,8 +16,8 @@ const { loadStudent }: typeof import('../../learn/grade/load-student.ts') = awai
 const PAGE = fileURLToPath(new URL('../../dist/page/', import.meta.url))
 
 /**
- * A browser script that records whether the page ever shows a process's state as unknown. The test could miss
- * that text otherwise, because it disappears after a few more unanswered polls.
+ * A browser script that records whether the page ever shows a process's state as unknown. Without the script,
+ * the test could miss that text, because the page replaces it after a few more unanswered polls.
  */
 const WATCH_FOR_DOUBT = `new MutationObserver(() => {
   window.hasDoubted ||= document.querySelector('main')?.textContent.includes('Its state is unknown')

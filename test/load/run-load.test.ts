@@ -10,7 +10,7 @@ describe('a closed loop', () => {
     expect(target.inFlightMax).toBe(4)
     expect(target.inFlight).toBe(0)
     expect(result.seconds).toBeCloseTo(0.2, 5)
-    // Four operations are in flight, and each takes at least 5 ms.
+    // Four operations are in flight, and each takes at least 5 ms. That allows about 800 per second at most.
     expect(result.perSecond).toBeGreaterThan(100)
     expect(result.perSecond).toBeLessThan(850)
     expect(result.all.count).toBe(Math.round(result.perSecond * result.seconds))
@@ -93,8 +93,9 @@ describe('an open loop', () => {
     }
     const closed = await run({ loop: { type: 'closed', outstanding: 1 } })
     const corrected = await run(open(1000))
-    // The target stalled for half of the time. In the closed loop, only one operation waited. In the open
-    // loop, every operation that was due waited, and a quarter of all waited 100 ms or more.
+    // The target stalled for half of the run. The closed loop waits for each answer, so only one operation
+    // was delayed. The open loop keeps sending, so every operation during the stall was delayed, and a
+    // quarter of all operations waited 100 ms or more.
     expect(closed.all.p90Us).toBeLessThan(50_000)
     expect(corrected.all.p90Us).toBeGreaterThan(120_000)
     expect(corrected.all.count).toBe(400)

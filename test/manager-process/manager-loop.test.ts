@@ -194,8 +194,8 @@ describe('several managers', () => {
     zk.expire(servers[0]?.client.session.sessionId ?? 0n)
     await until(() => chain(), 'n2 n3 n4')
     const epochs = configFromJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
-    // Exactly one manager wrote each epoch. Poll, because a manager counts a change shortly after the tree
-    // has it.
+    // Exactly one manager wrote each epoch, so their counts of changes add up to the number of epochs. Poll,
+    // because a manager updates its count shortly after its write is applied.
     await until(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochs)
     const ids = new Set([second, third].map((m) => m.status().cluster?.clusterId))
     expect(ids.size).toBe(1)

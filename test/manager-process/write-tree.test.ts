@@ -20,8 +20,9 @@ afterEach(async () => {
 })
 
 /**
- * Runs a recovery, and returns the cluster's options after it. Before it, the coordinators hold the options
- * `there`, and the data servers remember `kept`.
+ * Runs a recovery of the coordinators' data, and returns the cluster options that result.
+ * @param there - the options that the coordinators hold before the recovery.
+ * @param kept - the options that the data servers remember.
  */
 async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<unknown> {
   await client.create('/catenary/cluster', JSON.stringify(there))
@@ -32,7 +33,7 @@ async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<u
 test('coordinators that were set back learn again what an operator had changed last', async () => {
   const there = { ...CLUSTER, replicationFactor: 3, revision: 1, generation: 2 }
   const kept = { ...CLUSTER, replicationFactor: 5, revision: 4, generation: 3 }
-  // The tree itself was not replaced, so it keeps its generation.
+  // `generation` keeps the coordinators' value, because their tree of znodes was not replaced.
   expect(await recovered(there, kept)).toEqual({ ...kept, generation: 2 })
 })
 

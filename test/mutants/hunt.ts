@@ -27,8 +27,8 @@ interface ExploreReport {
 const SEEDS_MAX = 2_000
 
 /**
- * JavaScript errors that come from an outdated mutant (deliberate bug), which no longer matches the code that
- * it patches.
+ * Matches the JavaScript errors that show that a mutant (a deliberate bug) is outdated: it no longer fits the
+ * code that it patches.
  */
 const MISFIT = /is not (defined|a function|iterable)|Cannot (read|set|destructure) propert/
 

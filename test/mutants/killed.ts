@@ -4,8 +4,8 @@ import { MUTANTS } from './mutants.ts'
 import { Workshop } from './workshop.ts'
 
 /**
- * The timeout for one mutant. After a code change, the seed that used to expose it may no longer do so, and
- * finding another can take hundreds of simulations.
+ * The timeout for the test of one mutant (a deliberate bug). After a code change, the seed that used to
+ * expose the bug may no longer do so, and finding another seed can take hundreds of simulations.
  */
 const PATIENCE_MS = 30 * 60_000
 

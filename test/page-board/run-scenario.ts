@@ -46,7 +46,7 @@ class Parser {
   hash: string | null = null
   #titled = false
 
-  /** @returns what is wrong, or null. */
+  /** Parses one line of a scenario. @returns an error message, or null if the line is valid. */
   line(line: string): string | null {
     if (!this.#titled) {
       this.#titled = true

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { runScenario } from './run-scenario.ts'
 
 /**
- * Folder for scenarios exported from the page. Without its hash and counts of events, a scenario stays valid
- * when the code changes.
+ * Folder for scenarios exported from the teaching page. Remove the hash and the event counts from an exported
+ * file, so that it stays valid when the code changes.
  */
 const FOLDER = new URL('./scenarios/', import.meta.url)
 

@@ -43,7 +43,10 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   })
 })
 
-/** Checks history 1 or 2 after the reader has dragged its read of the value 1 along the time axis. */
+/**
+ * Returns whether example history 1 or 2 is linearizable after a visitor has dragged one operation (the read
+ * that returns 1) along the time axis.
+ */
 function isRightAfter(number: 1 | 2, { by }: { by: number }) {
   const scenario = LINEARIZABILITY.scenarios[number - 1]
   if (scenario?.kind !== 'history') throw new Error('not a history')

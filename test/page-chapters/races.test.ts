@@ -66,8 +66,9 @@ const [OVERLOADED, TIMED_OUT, PROMPT] = [within(150, 5000), within(1400, 2800), 
 const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
 
 /**
- * The claims that the teaching page makes in its races (side-by-side simulations of protocols). For each
- * pause of a race: a phrase of the displayed text, and the facts that it claims about each protocol.
+ * The claims that the teaching page makes in its races (side-by-side simulations of protocols). A race pauses
+ * to display a text. For each pause, this table has a phrase of that text, and the facts that the text claims
+ * about each protocol.
  */
 const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   healthy: {

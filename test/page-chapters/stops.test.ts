@@ -3,7 +3,7 @@ import { recordRun } from '../../learn/page/board/told-run.ts'
 import { CHAPTERS } from '../../learn/page/chapters/chapters.ts'
 import { has, stop } from '../../learn/page/chapters/facts.ts'
 
-/** A longer sentence would need a third line on a lecture hall's screen. */
+/** The maximum length of a sentence. A longer one would need a third line on a lecture hall's screen. */
 const CHARACTERS_MAX = 130
 
 const boards = CHAPTERS.flatMap(({ number, scenarios }) =>
@@ -17,8 +17,8 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
-  // Visit the pauses (stops) of the guided run backwards. This checks that the verdict of a later moment is
-  // not still displayed at an earlier one.
+  // Visit the steps (stops) of the guided run from last to first. This checks that going back in time also
+  // removes a verdict that belongs to a later step.
   for (const { say, look, when, claims, atMs } of stops.toReversed()) {
     board.seek(atMs)
     const { view, verdict } = board

@@ -1,6 +1,6 @@
 /**
- * Tells whether `decode` throws a `refusal`, and passes any other error on. It records no stack for a
- * refusal, because that takes longer than the decoding.
+ * Returns whether `decode` throws an error of the class `refusal`. Any other error is thrown to the caller.
+ * Stack traces are turned off meanwhile, because recording one takes longer than the decoding.
  */
 export function isRefused(decode: () => unknown, refusal: new (...args: never[]) => Error): boolean {
   const { stackTraceLimit } = Error
@@ -11,7 +11,7 @@ export function isRefused(decode: () => unknown, refusal: new (...args: never[])
   } catch (error) {
     if (error instanceof refusal) return true
     Error.stackTraceLimit = stackTraceLimit
-    decode() // This throws the error again, now with its stack.
+    decode() // Decode again, so that the unexpected error is thrown with a stack trace.
     throw error
   } finally {
     Error.stackTraceLimit = stackTraceLimit

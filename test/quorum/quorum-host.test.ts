@@ -175,8 +175,8 @@ describe('a member that lacks what is gone', () => {
     world.cutOnly(absent)
     absent.host.store.setMeta({ receivingSnapshot: true })
     const { host, flushes } = world.restart(absent.name)
-    // The emptied store is not flushed yet, because the log must first record that its older records are
-    // invalid.
+    // The member has emptied its store, but must not flush it yet. First its log must durably record that the
+    // older log records are invalid.
     expect(flushes).toHaveLength(0)
     await world.pass(200)
     expect([flushes.length, host.status.receivingSnapshot]).toEqual([1, true])

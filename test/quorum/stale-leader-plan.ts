@@ -22,7 +22,8 @@ export function staleLeaderRun(seed: number): SimulationOptions & { readonly pla
   at(strikeMs, 'crash', { type: 'crash', targets: [memberAt('middle')], downMs: [5] })
   const alone = { type: 'alone', target: memberAt('head'), clientsToo: false } as const
   at(strikeMs, 'partition', { type: 'partition', shape: alone, forMs: 2500 })
-  // A restarted client asks for the cluster map, and so may learn of the new leader.
+  // Restart half of the clients. A restarted client asks for the cluster map, and so may learn of the new
+  // leader.
   for (let client = 0; client < CLIENTS / 2; client++)
     at(strikeMs + 700, 'client-crash', { type: 'client-crash', client, downMs: 5 })
   for (const burstMs of [100, ...[300, 500, 650, 800, 1000, 1100, 1200, 1300].map((ms) => strikeMs + ms)])

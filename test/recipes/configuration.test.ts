@@ -62,8 +62,9 @@ describe('ready file (ZooKeeper §2.3)', () => {
 
   test('the reader sees old or new or nothing, wherever the writer comes between its requests', async () => {
     const seen = { old: 0, new: 0, nothing: 0 }
-    // The reader makes four requests: ready, the names, a, b. The writer does `first` steps before the reader
-    // starts, and continues up to step `last` before request number `position`.
+    // The reader makes four requests: it checks `ready`, lists the children, reads `a`, and reads `b`. The
+    // writer runs `first` of its steps before the reader starts. It continues up to step `last` just before
+    // the reader's request number `position`.
     const interleaving = async (position: number, first: number, last: number) => {
       const path = `/ready/${position}-${first}-${last}`
       await publishWithReady(writer, path, parts('old'))

@@ -126,8 +126,8 @@ test('double barrier (ZooKeeper §2.4): all begin together and end together, rou
 test('double barrier: the others leave without one who dies inside', async () => {
   const mortal = world.mortal({ sessionTimeoutMs: 500 })
   const [a, b] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
-  // The client that will be killed (`doomed`) enters the barrier first, because the other clients wait for
-  // the first one in the order.
+  // The client that will be killed (`doomed`) enters the barrier first. When the other clients leave, they
+  // wait for the client that entered first.
   const doomed = enterBarrier(mortal.client, '/deadly', 3)
   await eventually('it is the first', async () => {
     await a.sync()

@@ -69,8 +69,8 @@ describe('locks (ZooKeeper §2.4)', () => {
     const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple', 12)
     console.log(`simple lock: 11 waiters, ${wakeUps} wake-ups, of which 11 could go on`)
     expect(order).toHaveLength(11)
-    // Each release wakes all waiters, which gives at most 11 + 10 + ... + 1 wake-ups. The bound here is
-    // lower, because a woken client may not be waiting again by the next release.
+    // Each release wakes all waiters, which gives at most 11 + 10 + ... + 1 = 66 wake-ups. The test requires
+    // only more than 22, because a woken client may miss the next release before it waits again.
     expect(wakeUps).toBeGreaterThan(22)
   })
 

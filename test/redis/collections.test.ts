@@ -1,5 +1,6 @@
 /**
- * Random commands on hashes, sets, sorted sets and lists: `redis-server` and the listener answer the same.
+ * Sends random commands on hashes, sets, sorted sets and lists to `redis-server` and to our Redis listener.
+ * Both must give the same replies.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -157,7 +158,7 @@ function shown([name = '']: readonly string[], reply: string): string {
   return UNORDERED.test(name) ? reply.split('\r\n').sort().join(' ') : reply
 }
 
-/** Splits the reply to EXEC into those of the commands. */
+/** Splits the reply to EXEC into the replies of the transaction's commands. */
 function repliesIn(reply: string): string[] {
   const replies: string[] = []
   for (let at = reply.indexOf('\r\n') + 2; at < reply.length; ) {

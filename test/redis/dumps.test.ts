@@ -179,13 +179,13 @@ function ziplist(entries: readonly (readonly number[])[]): number[] {
   return [...head, ...dumped, 0xff]
 }
 
-const LETTERS = [1, 97] // "a"
+const LETTERS = [1, 97] // the string "a"
 const ENTRIES = [
   LETTERS,
-  [0xf1], // 0
+  [0xf1], // the integer 0
   [0x40, 70, ...Array(70).fill(98)],
-  [0xfd], // 12
-  [0xfe, 0x80], // -128
+  [0xfd], // the integer 12
+  [0xfe, 0x80], // the integer -128
   [0xc0, 0x00, 0x80],
   [0xf0, 0x00, 0x00, 0x80],
   [0xd0, 0x00, 0x00, 0x00, 0x80],

@@ -1,4 +1,7 @@
-/** An exception in a command or script must fail only its own request, unless the store threw it. */
+/**
+ * An exception in a command or script must fail only that one request. This does not apply to exceptions that
+ * come from the store.
+ */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { ProgramState } from '../../chain/programs/programs.ts'
 import { asMillis, asSeq } from '../../protocol/ids.ts'

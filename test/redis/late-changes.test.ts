@@ -1,6 +1,6 @@
 /**
- * Tests client tracking while the changefeed lags behind the reads, as at a proxy or at a replica with a
- * dirty key.
+ * Tests Redis client-side caching (client tracking) when a server learns of a change only after it has served
+ * a read of the new value. This can happen at a proxy, or at a replica with a dirty key.
  */
 import { expect, test } from 'vitest'
 import type { FeedItem } from '../../client/chain-feed.ts'
@@ -34,8 +34,8 @@ test('a second read of a key does not hide a change from the reply of the first'
   client.protocol = 3
   tracking.begin(client, { redirect: null, broadcast: false, prefixes: [], opt: null, noLoop: false })
 
-  tracking.note(client, [key], 5) // LLEN, before the change
-  tracking.note(client, [key], 6) // EXISTS, after it
+  tracking.note(client, [key], 5) // the client reads the key (LLEN) before the change at seq 6
+  tracking.note(client, [key], 6) // it reads the key again (EXISTS) after that change
   tracking.onChanges([{ change: { key, seq: 6 } } as FeedItem])
 
   expect(Buffer.from(client.heard.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)

@@ -111,7 +111,8 @@ test('a command with more arguments or findings than fit on the stack is refused
     stored(rootToBytes({ type: 'list', born, counts: [MANY, 0] })),
     stored(Buffer.from('x')),
   ]
-  // A fake state in which every page is full of matching items. Storing so many items would be much slower.
+  // A fake store in which every scan returns a full page of matching items. Storing so many items for real
+  // would be much slower.
   const state: ProgramState = {
     newest: (key) => (key === 'list' ? root : null),
     newestFrom: ({ prefix, limit }) => Array(limit).fill({ key: prefix, ...item }),

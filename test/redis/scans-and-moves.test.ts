@@ -1,4 +1,7 @@
-/** Commands on all keys while slots move. The server n1 is in c0, n2 is in both chains, and n3 in none. */
+/**
+ * Tests commands that cover all keys, such as SCAN, while slots move. The server n1 is in the chain c0, n2 is
+ * in both chains, and n3 is in none.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
@@ -99,7 +102,7 @@ test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs'
   await fill(namesOf(1200))
   const { store } = cluster.node('n2').listeners.proxy
   const write = store.write.bind(store)
-  // The first deletion is held up until the slots of c1 have gone to c0.
+  // Delay the command's first deletion until the slots of c1 have moved to c0.
   store.write = (...args) => {
     store.write = write
     void cluster.move('c1', 'c0', [[8192, 16_000]]).then(() => write(...args))

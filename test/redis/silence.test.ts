@@ -97,7 +97,8 @@ test('a server that leaves its chain disconnects subscribers and flushes caches,
   cluster.dropMember('c0', 'n2')
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
-  // This subscriber misses what is written until the server is back.
+  // n2 is outside the chain now, so this subscriber misses all writes until n2 rejoins. It must then be
+  // disconnected.
   const early = await subscriber('n2', 'cluster')
   await cluster.addMember('c0', 'n2')
   await early.untilClosed()

@@ -38,7 +38,7 @@ afterAll(async () => {
   expect(servers.flatMap(({ bugs }) => bugs)).toEqual([])
 })
 
-// There are two chains. The first has the keys b and c, and the second has a.
+// There are two chains. The first owns the keys `b` and `c`, and the second owns the key `a`.
 
 test('a script may use the slots of its KEYS: alone, read-only and in a transaction', async () => {
   expect(await at.two.ask('EVAL', INCR, '1', 'b', '{b}n')).toBe(':1\r\n')

@@ -12,9 +12,9 @@ const WRITTEN = { type: 'written', version: asSeq(1), number: null } as const
 const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
 
 /**
- * A test setup for the queue that keeps a Redis connection's writes in order (its lane), at a proxy on the
- * server n1. The test plays both destinations: the local head, and the client that forwards writes to other
- * servers.
+ * A test setup for a `ProxyLane`, the queue that keeps the writes of one Redis connection in order. The proxy
+ * runs on the server n1. A write goes either to the head on n1 or to another server, and the test fakes both
+ * destinations.
  */
 class Rig {
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })

@@ -40,7 +40,10 @@ function written(...records: readonly [ChainId, Parameters<ChainLog['append']>[1
   return { wal, log }
 }
 
-/** Found by seed 64: the last serving member restarted, and had no record that it had ever been a member. */
+/**
+ * The simulator found this bug with seed 64: the last serving member restarted, and had no record that it had
+ * ever been a member.
+ */
 test('that a replica is a member stays in the log until its store says so, whatever other chains have stored', () => {
   const { wal, log } = written([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
 

@@ -38,7 +38,10 @@ const reading = (call: number): ClientMessage => ({
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 const oneInEach = (count: number) => numbers(count).map((i) => [i])
 
-/** Starts a chain of one server, whose programs take as long as the longest script. */
+/**
+ * Starts a chain of one server. On its fake clock, each script (program) runs for the maximum time that a
+ * script may take.
+ */
 async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0 }
   const ends: (() => void)[] = []

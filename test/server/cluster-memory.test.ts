@@ -50,7 +50,8 @@ test('a restarted server remembers the options of its cluster and the newest con
 test('configurations of any length replace each other', () => {
   const memory = new ClusterMemory(directory)
   const ranges = (count: number) => Array.from({ length: count }, (_, i) => [2 * i, 2 * i] as const)
-  // A configuration of up to 49 slot ranges fits into one sector, and is written in place.
+  // The sizes lie on both sides of a limit: a configuration of up to 49 slot ranges fits into one disk
+  // sector, and is overwritten in place.
   for (const [epoch, count] of [1, 30, 2, 49, 50, 49, 500, 3, 0].entries()) {
     const next = { ...config('c0', epoch + 1), slots: ranges(count) }
     memory.learn(next)

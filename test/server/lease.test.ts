@@ -79,7 +79,7 @@ test('a lease runs from the last committed renewal, whose coming our leader has 
 
 test('with Apache ZooKeeper it runs from the newest renewal that was a tick old when the last one was sent', async () => {
   // The argument is ZooKeeper's tick in ms. The first lease starts when the session is opened. A renewal
-  // extends it only once that renewal is one tick old, so the remaining time shrinks at first.
+  // extends the lease only when the renewal is one tick old, so the lease's remaining time shrinks at first.
   expect(await leases(1500)).toEqual({
     renewEveryMs: 1000,
     lefts: [5400, 4400, 3400, 3400, 3400, 3400],

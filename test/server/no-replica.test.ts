@@ -4,8 +4,8 @@ import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/id
 import { startSoloServer } from '../support/solo-server.ts'
 
 /**
- * Regression test. A server sends the cluster map at the end of an iteration of its event loop. Only replicas
- * used to schedule that end, so a server without replicas never answered.
+ * Regression test. A server sends the cluster map in a step at the end of each event loop iteration. In the
+ * past, only replicas scheduled that step, so a server without replicas never sent the map.
  */
 test('a server that has no replica yet tells clients who has', async () => {
   const cluster = 'no-replica'

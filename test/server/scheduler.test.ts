@@ -63,8 +63,8 @@ test('connections get equal time, whatever their pieces cost', () => {
   for (let i = 0; i < 10; i++) nextIteration() // warm up, because the second connection started later
   const ran = Array.from({ length: 200 }, nextIteration).flat()
   const count = (name: string) => ran.filter((each) => each === name).length
-  // Both connections must get the same time, within 60 ms. One may be ahead by a piece of work (50 ms), and
-  // the other by time that it was granted earlier and has not used.
+  // Both connections must get the same run time, within 60 ms. The difference can come from one long piece of
+  // work (50 ms), and from time that a connection was granted earlier but has not used.
   expect(Math.abs(50 * count('long') - count('short'))).toBeLessThanOrEqual(60)
 })
 

@@ -53,8 +53,8 @@ test('a server that cannot read its predecessor says of which chain and which en
   const status = server.status()
   expect(status.replicas[0]?.unreadable?.seq).toBe(2)
   expect(unreadyReason(status)).toMatch(/^c0: cannot read entry 2 of n0: .* expected a time$/)
-  // The same corrupt payload from an unknown sender is refused too, but the status must still name n0 as its
-  // source.
+  // An unknown sender sends the same corrupt payload, and is refused too. The server's status must still
+  // report that the corrupt entry came from n0.
   expect(() => server.incoming.onPayload('unknown', payload, ANYBODY)).toThrow(FrameError)
   expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })

@@ -47,7 +47,7 @@ function beAnn(session: Session, rng: Rng, wrongs: Wrongs): void {
   })
 }
 
-/** Logs in as bob. All other requests must be refused. */
+/** Runs the user bob, who tries to use ann's znodes. All these requests must be refused. */
 function beBob(session: Session, rng: Rng, wrongs: Wrongs): void {
   const act = async (client: CoordinatorClient): Promise<void> => {
     const draw = rng.below(4)

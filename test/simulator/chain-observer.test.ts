@@ -100,7 +100,9 @@ class World {
     return next
   }
 
-  /** All members adopt this configuration, and those marked as serving serve. */
+  /**
+   * Gives the configuration to the named replicas. A replica serves if the configuration marks it as serving.
+   */
   adopt(next: ChainConfig, ...names: string[]): void {
     for (const name of names) {
       const replica = this.at(name)

@@ -178,7 +178,8 @@ function heal(world: Ensemble): void {
 }
 
 /**
- * Counts configurations, and checks each against the previous one. `Ensemble` checks the other invariants.
+ * Counts the ensemble's membership configurations, and checks that each differs from its predecessor by at
+ * most one voter. `Ensemble` checks the other invariants.
  */
 class Observer {
   readonly #world: Ensemble

@@ -1,4 +1,4 @@
-/** A run is a function of its options, to the last byte of its trace. */
+/** Checks that two simulations with the same options produce exactly the same trace. */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

@@ -37,8 +37,8 @@ describe('what a seed draws', () => {
   test('about half of the kinds are off, each one sometimes', () => {
     for (const kind of DEFAULT_KINDS) {
       const on = plans.filter(({ kinds }) => kinds.includes(kind)).length
-      // Faults that destroy the coordinators' data must be drawn less often than other faults, because a run
-      // with such a fault skips the other checks of that data.
+      // Faults that destroy the coordinators' data must be enabled in fewer runs than other faults, because
+      // such runs have to skip some checks of that data.
       const [least, most] = LOSSES_OF_THE_TREE.includes(kind) ? [5, 40] : [90, 210]
       expect(on).toBeGreaterThan(least)
       expect(on).toBeLessThan(most)

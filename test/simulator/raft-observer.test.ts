@@ -95,8 +95,8 @@ describe('Raft’s properties, over all members and all time', () => {
 
   test('accepts a leader that lacks what a later term committed (Raft §5.4.2)', () => {
     const { look, at, committed } = world(2, log(2), log(2), [])
-    // Only one member has the entry of term 3. Then an older entry is committed together with an entry of
-    // term 4.
+    // Member 2 leads term 3, and is the only one with that term's entry. Then member 0 leads term 4, and
+    // commits the entry of term 2 together with its own entry.
     at(2).log.append([entry(1, 3)])
     lead(at(2), 3)
     look(2)

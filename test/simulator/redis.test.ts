@@ -1,4 +1,7 @@
-/** The Redis listener in the simulator. The mutants of sim/broken/redis-rules.ts test its other checks. */
+/**
+ * Tests the Redis listener in the simulator. The deliberate bugs in sim/broken/redis-rules.ts test the
+ * simulator's other checks of that listener.
+ */
 import { describe, expect, test } from 'vitest'
 import { COMMANDS } from '../../redis/registry.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -14,8 +17,8 @@ import { host } from '../support/program-host.ts'
 const SHORT = { redis: true, faultSeconds: 3, servers: 3, faults: ['slot-moves', 'crash'] } as const
 
 /**
- * The Redis commands that each simulated client sends from its own code, by the client's file. All other
- * commands are generated from templates.
+ * The Redis commands that are hard-coded in the simulated clients, listed by source file. All other commands
+ * are generated from templates.
  */
 const OF_ROLES = {
   'key-client.ts': 'hello select multi exec discard watch quit reset',

@@ -5,12 +5,13 @@ import { type Browser, chromium } from 'playwright-core'
 const ADVICE = 'chromium is not installed; run scripts/install-test-servers.sh'
 
 /**
- * Features to turn off. They load two hidden pages for each window's address bar, which cost more than most
- * of our pages.
+ * Chromium features to turn off. They load two hidden pages for each window's address bar, which takes longer
+ * than loading most of our own pages.
  */
 const ADDRESS_BAR = ['WebUIOmniboxPopup', 'WebUIOmniboxAimPopup']
 /**
- * Playwright also turns these features off. Chromium uses only the last such list, so ours must repeat them.
+ * Features that Playwright also turns off by default. Chromium uses only the last `--disable-features`
+ * argument, so our argument must repeat them.
  */
 const DISTURBING = [
   'AimEnabled',

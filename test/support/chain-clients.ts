@@ -334,7 +334,7 @@ export class Clients implements Watcher {
       this.#origins.set(name, entry.seq)
     }
     if (evaluated === undefined) {
-      // An entry that the head created itself. It may only delete expired keys.
+      // The head created this entry without a client's request. Such an entry may only delete expired keys.
       for (const { key, value } of entry.writes) {
         if (value !== null || this.committed.stateAt(key, entry.seq)?.expiresAtWallMs === 0)
           throw new Violation(`entry ${entry.seq} changes ${key} on nobody's behalf`)
@@ -468,8 +468,8 @@ export class Clients implements Watcher {
       const seen = op.seen.get(key) ?? 0
       if (shown < seen && this.committed.writtenAt(key, seen) === seen)
         throw new Violation(`a client that saw ${key} at ${seen} is shown ${shown}: ${what()}`)
-      // If the key is absent, several deletions could explain the answer. Remember the oldest of these
-      // versions, so that a correct later read is not reported as going backwards.
+      // If the key is absent, the read may have seen any of several deletions. Remember the oldest possible
+      // version, so that a correct later read is not reported as going backwards.
       const certain = value?.version ?? (this.committed.stateAt(key, commit) === null ? clean : shown)
       op.client.seen.set(key, Math.max(op.client.seen.get(key) ?? 0, certain))
     })

@@ -17,7 +17,10 @@ interface WalkOptions extends Pick<WorldOptions, 'core' | 'siblings'> {
 interface WalkResult {
   readonly world: ChainWorld
   readonly clients: Clients
-  /** Number of healing rounds until the chain was complete and every request had ended. */
+  /**
+   * Number of rounds, after the faults ended, until the chain had all its members and every request had
+   * finished.
+   */
   readonly healRounds: number
   readonly snapshots: number
 }

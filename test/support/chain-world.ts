@@ -162,9 +162,9 @@ export class ChainServer extends BareReplica<IterationStore> {
 }
 
 /**
- * Several replicas of one chain with real cores, and all faults around them. A message is only lost with the
- * link between its two servers. A crash loses a part of the unsynced data. The same seed and calls give the
- * same run.
+ * A simulation of one chain: real replica code, with a network, disks and processes that can fail. A message
+ * is lost only when the link between its two servers breaks. A crash loses a part of the unsynced data. The
+ * same seed and calls give the same run.
  */
 export class ChainWorld {
   readonly rng: Rng
@@ -288,7 +288,10 @@ export class ChainWorld {
     if (events.length > 0) server.iterate(events)
   }
 
-  /** Drops the front of the log that the store has flushed, as the runtime does. */
+  /**
+   * Deletes some of the oldest log records, if the store has flushed their effects. A real server does the
+   * same.
+   */
   trimLog(server: ChainServer): void {
     if (!server.up || server.store.meta.receivingSnapshot) return
     const { log, store } = server

@@ -1,4 +1,7 @@
-/** Readers and writers for clusters of real processes, with checks of the guarantees that they were given. */
+/**
+ * Readers and writers that put load on a cluster of real processes, and check the store's consistency
+ * guarantees.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { type Client, type ConnectOptions, StoreError } from '../../client/index.ts'
@@ -213,7 +216,7 @@ export class ClusterLoad {
     const deadline = performance.now() + 30_000
     const moved = (kind: keyof Stalls) => {
       const { done } = this.#kinds[kind]
-      // Wait for 32 more, because up to 32 operations may have started before this call.
+      // Wait for 32 operations more than `count`, because up to 32 may have started before this call.
       return done - from[kind] >= count + 32
     }
     while (!(moved('reads') && moved('cleanReads') && moved('writes'))) {

@@ -66,7 +66,10 @@ function quickDirectory(): string {
 /** A cluster, and the clients that a test has opened to it. */
 export interface TestCluster {
   readonly cluster: LocalCluster
-  /** Connects as a process of the cluster if it has a secret and `options` name no user. */
+  /**
+   * Opens a client. If the cluster has a secret and `options` name no user, the client authenticates with
+   * that secret, as the cluster's own processes do.
+   */
   connect(options?: Partial<ConnectOptions>): Promise<Client>
   /** Opens a session with the cluster's coordinators. */
   coordinator(): CoordinatorClient

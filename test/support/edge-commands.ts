@@ -283,8 +283,8 @@ interface EdgeCase {
 }
 
 /**
- * Builds the cases of a command: each field at each of its limits with ordinary values elsewhere, then all
- * fields at their minimum, and all at their maximum.
+ * Builds the test cases of a command. First, each field takes each of its boundary values while the other
+ * fields have ordinary values. Then all fields are at their minimum, and then at their maximum.
  */
 export function casesOf(command: Command): EdgeCase[] {
   const { name, fields, open = [], empty = [], send } = command

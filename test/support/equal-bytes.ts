@@ -1,6 +1,6 @@
 /**
- * Lets `toEqual` compare bytes in one call. Vitest itself makes a property name of every index, which takes
- * seconds for large values. vitest.config.ts runs this file before each test file.
+ * Makes `toEqual` compare byte arrays quickly. By default, Vitest treats every index as a property, which
+ * takes seconds for large values. vitest.config.ts runs this file before each test file.
  */
 import { expect } from 'vitest'
 
@@ -13,7 +13,8 @@ function sameBytes(one: unknown, other: unknown): true | undefined {
   return one.constructor === other.constructor && Buffer.compare(one, other) === 0 ? true : undefined
 }
 
-// Test files that share a process also share its testers, so the first file adds this one for all of them.
+// Register `sameBytes` only once per process, because test files in one process share Vitest's equality
+// testers.
 const shared = globalThis as { comparesBytesAtOnce?: true }
 if (shared.comparesBytesAtOnce === undefined) expect.addEqualityTesters([sameBytes])
 shared.comparesBytesAtOnce = true

@@ -185,7 +185,7 @@ export class FakeCluster {
     return this.#changesAfter(message.command).changes.length === 0
   }
 
-  /** All chains share one feed. */
+  /** Answers a changefeed request. In this fake, all chains share one list of changes. */
   #changesAfter({ prefix, after, limit }: ChangesCommand): ChangesResult {
     if (after === null) return { type: 'changes', changes: [], next: positionOf(this.#seq) }
     const changes = this.#changes

@@ -5,8 +5,8 @@ import { checkNodeName, TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { VERSIONS } from '../../protocol/versions.ts'
 
 /**
- * After this many rounds without a pause, the next round waits for a timer, so that two busy nodes cannot
- * starve the event loop.
+ * After this many consecutive rounds of message delivery, the next round waits for a timer, so that two busy
+ * nodes cannot starve the event loop.
  */
 const ROUNDS_MAX = 256
 
@@ -27,8 +27,8 @@ export interface MemoryNetwork {
   break(a: string, b: string): void
   heal(a: string, b: string): void
   /**
-   * Delivers what is queued now, but not what the handlers send meanwhile. @returns the number of payloads
-   * and reports.
+   * Delivers what is queued now, but not what the handlers send meanwhile. @returns the number of items that
+   * were queued: payloads, and reports that a link went up or down.
    */
   pump(): number
 }
@@ -49,8 +49,8 @@ interface Pair {
   readonly ends: readonly [string, string]
   broken: boolean
   /**
-   * Whether the nodes have exchanged a payload since the link was last down. Only then are they notified of a
-   * break.
+   * Whether the nodes have exchanged a payload since the link was last down. If they have not, they are not
+   * notified when the link breaks.
    */
   linked: boolean
   /** How often this link has broken. A payload that was sent before the latest break is lost. */

@@ -163,7 +163,10 @@ export class MovingCluster {
     this.#publish({ ...this.#config(name), members: [...members, memberOf(id, true)] })
   }
 
-  /** @param whenCopied - runs before the configurations that end the move. */
+  /**
+   * Moves slots from one chain to another.
+   * @param whenCopied - runs after the keys are copied, and before the target chain becomes their owner.
+   */
   async move(
     from: string,
     to: string,

@@ -44,7 +44,8 @@ export function missingForPatroni(): string | null {
 }
 
 /**
- * A successful write, with the times of its start and its reply. A new `run` begins after each failed write.
+ * A successful write, with the times of its start and its reply. Consecutive successful writes have the same
+ * `run` number, which changes after each failed write.
  */
 export interface Written {
   readonly startedMs: number

@@ -8,7 +8,9 @@ interface ScenarioBlock {
   readonly output: string
 }
 
-/** A protocol story as text: blocks of commands, `----`, and everything that the cores did. */
+/**
+ * A test scenario as text. Each block has commands, a line `----`, and the expected actions of the replicas.
+ */
 interface ScenarioFile {
   /** The first comment, which says what the scenario shows. */
   readonly title: string

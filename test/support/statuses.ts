@@ -1,4 +1,7 @@
-/** Builds complete statuses of healthy processes. A test overrides only the fields that it needs. */
+/**
+ * Builds complete status reports of healthy servers and coordinators. A test overrides only the fields that
+ * it needs.
+ */
 import * as v from 'valibot'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
 import { type DataServerStatus, dataServerStatusSchema } from '../../protocol/status.ts'

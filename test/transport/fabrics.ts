@@ -8,7 +8,8 @@ import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-netwo
 import type { NatsServer } from '../support/nats-server.ts'
 
 /**
- * A kind of transport for the conformance suite, with nodes that know each other as soon as they are open.
+ * One kind of transport, set up for the conformance tests. Its nodes know each other's addresses as soon as
+ * they are open.
  */
 export interface Fabric {
   readonly name: string
@@ -156,7 +157,8 @@ export async function createTcpFabric(): Promise<Fabric> {
 }
 
 export async function createMemoryFabric(): Promise<Fabric> {
-  // Here the limits apply to the whole network, so the network is created with the first node's limits.
+  // An in-memory network has one set of limits for all nodes. So it is created when the first node opens,
+  // with that node's limits.
   let network: MemoryNetwork | null = null
   const names = new Set<string>()
   const open: Fabric['openServer'] = async (self, events, limits = {}) => {

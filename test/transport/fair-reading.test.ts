@@ -21,7 +21,8 @@ class FullSocket extends Duplex {
 }
 
 /**
- * Returns the largest number of 64 KiB payloads that are read in one iteration, if handling each takes `ms`.
+ * Returns the largest number of 64 KiB payloads that are read in one iteration of the event loop, if handling
+ * each payload takes `ms` milliseconds.
  */
 async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: number }): Promise<number> {
   let nowMs = 0

@@ -10,7 +10,10 @@ import {
 } from '../../protocol/frame.ts'
 import { VERSIONS } from '../../protocol/versions.ts'
 
-/** All payloads that the chunks hold, copied: later chunks must not change earlier payloads. */
+/**
+ * Splits the chunks into payloads, and returns copies of them, so that later chunks cannot change earlier
+ * payloads.
+ */
 function split(splitter: FrameSplitter, chunks: readonly Uint8Array[]): Uint8Array[] {
   const payloads: Uint8Array[] = []
   for (const chunk of chunks) {

@@ -1,6 +1,6 @@
 /**
- * Tests the limits on the resources that one unauthenticated client, and all of them together, can use at a
- * listener.
+ * Tests the limits on the resources that unauthenticated clients can use at a listener, both per client and
+ * in total.
  */
 
 import { connect, type Socket } from 'node:net'

@@ -1,5 +1,6 @@
 /**
- * Tests authentication over tcp: which connections are accepted, and that refused ones do not disturb them.
+ * Tests authentication over tcp: which connections are accepted, and that refused connections do not disturb
+ * the accepted ones.
  */
 
 import { connect, type Socket } from 'node:net'
@@ -87,7 +88,7 @@ interface Client {
   readonly ear: Ear
 }
 
-/** Opens a client, which at once sends a payload to n1. */
+/** Opens a client, which immediately sends a payload to n1. */
 function dial(self: string, credentials: Credentials | undefined, to = n1): Client {
   const own = new Ear()
   const options = { self, cluster: 'test', events: own }

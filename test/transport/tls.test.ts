@@ -62,7 +62,7 @@ async function listen(tls: TlsFiles | null, ear: Ear): Promise<ListeningTranspor
   return Object.assign(transport, { tls: secure })
 }
 
-/** Opens a client, which at once sends a payload to n1. */
+/** Opens a client, which immediately sends a payload to n1. */
 function dial(to: ListeningTransport, tls: TlsSource | null): { transport: Transport; ear: Ear } {
   const ear = new Ear()
   const options = { self: 'client-1', cluster: 'test', events: ear }

@@ -21,7 +21,7 @@ function slowHash(value: bigint): bigint {
 
 describe('FNV-1a of a number', () => {
   test('the keys of YCSB’s first records', () => {
-    // Every YCSB run with hashed insert order has these names.
+    // These are the key names that the YCSB benchmark generates when its insert order is `hashed`.
     expect(keyName(0)).toBe('user6284781860667377211')
     expect(keyName(1)).toBe('user8517097267634966620')
     expect(keyName(2)).toBe('user1820151046732198393')

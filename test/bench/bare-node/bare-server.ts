@@ -1,7 +1,8 @@
 /**
- * A minimal server as a baseline: it answers reads and writes from a Map, alone or in a chain. Each server of
- * a chain forwards its writes and appends them to a file with group commit. It acknowledges a write once it
- * and all its successors have stored it. There are no epochs, no recovery and no exactly-once.
+ * A minimal server, as a baseline for benchmarks. It answers reads and writes from a Map, alone or in a
+ * chain. Each server of a chain forwards its writes and appends them to a file with group commit. A write is
+ * acknowledged when this server and all its successors have stored it. There are no epochs, no recovery and
+ * no detection of retried writes.
  */
 import { encodeFrame } from '../../../protocol/frame.ts'
 import { dialBare, listenBare } from './bare-socket.ts'

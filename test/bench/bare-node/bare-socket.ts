@@ -1,4 +1,4 @@
-/** A minimal implementation of our framing: a hello, then payloads in both directions. */
+/** A minimal implementation of our framing: a handshake frame (hello), then payloads in both directions. */
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../../protocol/frame.ts'

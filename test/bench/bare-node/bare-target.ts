@@ -3,7 +3,8 @@ import { dialBare } from './bare-socket.ts'
 import { CODECS, type CodecName } from './codecs.ts'
 
 /**
- * Opens a client of the baseline servers. It uses almost no CPU, so it is a baseline for a store's client.
+ * Opens a client of the minimal baseline servers. It uses almost no CPU, so the clients of real stores can be
+ * compared with it.
  */
 export async function openBare({
   port,

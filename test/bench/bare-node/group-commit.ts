@@ -1,8 +1,8 @@
 import { closeSync, fdatasync, openSync, writeSync } from 'node:fs'
 
 /**
- * An append-only file with group commit: one fdatasync covers all appends that arrived during the previous
- * one. It reports how many appends are durable.
+ * An append-only file with group commit: one fdatasync covers all appends that arrived while the previous
+ * fdatasync was running. The class reports how many appends are durable.
  */
 export class GroupCommit {
   readonly #fd: number

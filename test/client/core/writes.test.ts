@@ -360,7 +360,7 @@ describe('slots that move', () => {
 
   test('keys that were moved apart under a try in doubt: it ends only when its chain has told', () => {
     const driver = Driver.inSession(before)
-    // Their slots are 7629 and 15495.
+    // The keys `k` and `a` belong to the slots 7629 and 15495.
     const writes = ['k', 'a'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
     const id = driver.write({ type: 'transaction', compares: [], reads: [], writes })
     driver.take()

@@ -31,7 +31,8 @@ function rounds(world: World, count: number): void {
 }
 
 /**
- * Creates an unbalanced cluster: its chains were created on few servers, and may have been upgraded since.
+ * Creates an unbalanced cluster: its chains are created before all servers have registered. For half of the
+ * seeds, the early servers then restart one by one, as in an upgrade.
  */
 function crookedWorld(seed: number): World {
   const rng = new Rng(seed)

@@ -12,7 +12,7 @@ import { C0, config, next, report, server, three, type ViewSketch, view } from '
 
 /**
  * Returns the plan that creates the chains. The planner first waits two seconds for more servers to register,
- * so this calls it before and after that wait.
+ * so it is called twice: before and after that wait.
  */
 function laid(sketch: ViewSketch) {
   const state = newPlannerState()

@@ -84,7 +84,7 @@ function checkData(world: World, wiped: ReadonlySet<string>): void {
  * Checks the recovery after all coordinators are lost, when only some servers are reachable. Every server
  * that the recovery allows to serve must have every committed write. Chains that an operator has reset are
  * skipped.
- * @returns how often the recovery had an unambiguous result.
+ * @returns the number of chains that were checked.
  */
 function checkRecovery(world: World, wiped: ReadonlySet<string>, step: number): number {
   // Do not draw from the world's rng, because that would change the rest of the run.
@@ -240,7 +240,7 @@ describe('the planner in a hostile world', () => {
         throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error })
       }
     }
-    // The random walk must have reached the difficult steps.
+    // The random runs prove little unless they made the manager take each of these difficult steps.
     const steps = [
       'create',
       'join',

@@ -1,4 +1,7 @@
-/** The first members of an added chain die before it is on their disks (ARCHITECTURE §4). */
+/**
+ * Tests a newly added chain whose first members die before they have stored the chain on their disks
+ * (ARCHITECTURE §4).
+ */
 import { expect, test } from 'vitest'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'

@@ -251,7 +251,8 @@ export class World {
   }
 
   /**
-   * Commits a write in an epoch, even an old one, if all members of that epoch take part and store the write.
+   * Commits a write in one epoch of the chain, which may be an old epoch. The write commits only if all
+   * members of that epoch take part and store it.
    */
   commit(chainId: ChainId): void {
     const chain = this.chains.get(chainId)
@@ -457,8 +458,8 @@ export class World {
 }
 
 /**
- * Checks that an idle manager may sleep until a znode changes: with the same view, the planner must have
- * nothing to do however much time passes.
+ * Checks that an idle manager can safely sleep until a znode changes. As long as the cluster state (`view`)
+ * stays the same, the planner must plan nothing, no matter how much time passes.
  */
 function checkRest(view: ManagerView, state: PlannerState): void {
   const memory = { ...state, suspicions: new Map(), backoffs: new Map(), demotions: new Map(state.demotions) }

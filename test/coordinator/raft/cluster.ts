@@ -326,8 +326,9 @@ export class Cluster {
     const meta: SnapshotMeta = { lastIndex: applied, lastTerm: term }
     const membership = membershipAt(member.raft.memberships, applied)
     const bytes = writeSnapshot({ index: applied, digest, membership })
-    // Sometimes keep the old log on disk after the snapshot is stored. It is always kept while writes are
-    // pending: the snapshot may reach the disk before them, but the deletion of the log must come after them.
+    // Sometimes keep the old log on disk after the snapshot is stored. Always keep it while log writes are
+    // pending: the snapshot may reach the disk before those writes, but the log may be deleted only after
+    // them.
     const keepsLog = hasPending(node) || this.#rng.chance(0.5)
     this.#perform(node, member.compact({ meta, bytes }, { keepsLog }))
   }
@@ -427,7 +428,10 @@ export class Cluster {
     this.counts.commits += 1
   }
 
-  /** No disk is wiped here, so not even two incarnations of one member may lead the same term. */
+  /**
+   * Checks that each term has only one leader. No disk is wiped in this simulation, so even a member that has
+   * restarted must not lead the same term again.
+   */
   #checkElected({ id, incarnation }: Node, term: number): void {
     checkOnlyLeader(`${id}/${incarnation}`, term, this.#leaders.get(term))
     this.#leaders.set(term, `${id}/${incarnation}`)

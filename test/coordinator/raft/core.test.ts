@@ -23,8 +23,8 @@ const SILENT: RaftOutbox = {
 }
 
 describe('term, vote and log never change unless something is persisted (Raft, Figure 2; AckAfterDurable)', () => {
-  // In all these tests, `Member` compares the persistent state before and after each step. The cases below
-  // show that this comparison detects a missing persist.
+  // The test helper `Member` compares the persistent state before and after each step. The cases below show
+  // that this comparison detects a change that was not written to disk.
   const forgetful = (terms: readonly number[], act: (member: Member) => void) => () => {
     const member = new Member({ disk: diskOf(2, terms) })
     act(member)

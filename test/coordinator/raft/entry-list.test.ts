@@ -10,7 +10,8 @@ const RUN = PACKED_TOGETHER
 
 function entryAt(index: number, rng: Rng): LogEntry {
   const kind = rng.below(20)
-  // No-ops, empty commands, small ones, and now and then one that is too long to be packed.
+  // The size of the command: none (a no-op), empty, small, or now and then too large to share a buffer with
+  // other entries.
   const bytes = kind === 0 ? null : kind === 1 ? 0 : kind === 2 && rng.below(10) === 0 ? 2_000_000 : kind * 3
   const command = bytes === null ? null : new Uint8Array(bytes).fill(index)
   return { term: asTerm(1 + Math.floor(index / 100)), index: asLogIndex(index), command }

@@ -107,7 +107,7 @@ describe('ReadIndex at a follower', () => {
     const member = new Member(pending)
     follow(member, 1, 1)
     const [request] = read(member, 1).sent('read-index-request', B)
-    // A request to the leader is already in flight, so this read waits for the next one.
+    // A read-index request to the leader is already in flight, so this read waits for the next request.
     expect(read(member, 2).sent('read-index-request')).toEqual([])
     if (request === undefined) throw new Error('not asked')
     const { incarnation, batch, term } = request.message

@@ -20,7 +20,7 @@ describe('a new tree', () => {
   })
 })
 
-// Each row fails several checks at once; the first one in ZooKeeper's order decides.
+// Each operation here fails several checks. It must get the error of the check that ZooKeeper runs first.
 const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
   ['create: TTL flags before the path', create('nothing', 5), 'BadArguments'],
   ['create: unknown flags', create('/new', 7), 'BadArguments'],

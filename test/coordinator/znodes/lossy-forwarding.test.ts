@@ -79,8 +79,8 @@ class World {
   }
 
   /**
-   * Ends the losses. Each client sends one more write, which reveals earlier losses. Then every request must
-   * be answered.
+   * Stops losing commands. Each client sends one more write, which reveals whether its earlier writes were
+   * lost. Then every request must be answered.
    */
   settle(): void {
     for (const member of this.members.keys())

@@ -98,7 +98,8 @@ describe('what fires what', () => {
 describe('setWatches after a reconnect', () => {
   test('tells what was missed and registers the rest', () => {
     const { driver, write } = openTree()
-    // The last znode is created exactly at relativeZxid, so the client has already seen it.
+    // `relativeZxid` is the newest zxid that the client has seen. The last of these znodes is created at
+    // exactly that zxid, so its creation is not a missed event.
     for (const path of ['/changed', '/grown', '/gone', '/same']) write(create(path))
     const relativeZxid = driver.tree.zxid
     write(setData('/changed'))

@@ -62,7 +62,8 @@ const statusRequests = encodeFrame(
 )
 
 /**
- * Makes a transaction of a million empty comparisons, of four bytes each, and a get of as many empty keys.
+ * Builds two requests: a transaction with a million empty comparisons of four bytes each, and a get of a
+ * million empty keys.
  */
 function manyNothings(): Uint8Array {
   const count = [0x80, 0x80, 0x40] // 2^20

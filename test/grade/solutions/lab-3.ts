@@ -1,6 +1,6 @@
 /**
- * Members die, and a new one joins (Chain Replication §3). After every new configuration, each member first
- * sends all its entries to its successor.
+ * Solution of lab 3: a chain in which members die and a new one joins (Chain Replication §3). After every new
+ * configuration, each member first sends all its entries to its successor.
  */
 import type { Config, CreateReplica, Out, StudentReplica } from '../../../learn/grade/contract.ts'
 

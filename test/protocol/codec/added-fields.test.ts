@@ -14,7 +14,10 @@ const text = (tag: number, isRequired = false): AddedField<string> => ({
   read: (reader) => reader.text(),
 })
 
-/** Encodes these fields. Each value is too long for a one-byte length, and is full of bytes above 127. */
+/**
+ * Encodes these fields. Each value is so long that its length needs more than one byte, and it consists of
+ * bytes above 127.
+ */
 function added(...fields: AddedField<string>[]): Uint8Array {
   const to = beginPayload()
   for (const field of fields) writeAdded(to, field, valueFor(field))

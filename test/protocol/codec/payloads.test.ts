@@ -14,7 +14,7 @@ import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 const chain = asChainId('c0')
 const keys = Array.from({ length: 1024 }, (_, i) => asKey(`k${i}`))
 
-/** Transactions that read many keys. */
+/** Builds transactions that read many keys. */
 const transactions = (count: number): ClientMessage[] =>
   Array.from({ length: count }, (_, call) => {
     const command = { type: 'transaction', compares: [], reads: keys, writes: [] } as const

@@ -1,4 +1,7 @@
-/** Generates requests for every command of the table, with numbers at the edges of 32, 53 and 64 bits. */
+/**
+ * Generates requests for every Redis command that we support, with numbers near the limits of 32, 53 and 64
+ * bits.
+ */
 import type { Rng } from '../../../sim/kernel/rng.ts'
 
 const around = (bits: bigint): string[] =>

@@ -80,7 +80,7 @@ test('scripts that are not used for long are forgotten, and compiled again', () 
   expect(run(source(0))).toBe(':0\r\n')
 })
 
-/** Each of these would change something for later scripts, if it could. */
+/** Lua statements that try to leave state behind for later scripts. */
 const TRACES = [
   'x = 1',
   'rawset(_G, "x", 1)',

@@ -1,7 +1,7 @@
 /**
- * Scripts with the replies of Redis 7.0.15, as text. A block is a script, optionally with its keys and
- * arguments in front, `----`, and the reply in RESP2. Where the reply in RESP3 differs, it follows after
- * `---- RESP3`.
+ * Reads and writes text files of Lua scripts with the replies that Redis 7.0.15 gave. A block in such a file
+ * has the script's keys and arguments (optional), the script, a line `----`, and the reply in RESP2. If the
+ * reply in RESP3 differs, it follows after a line `---- RESP3`.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 

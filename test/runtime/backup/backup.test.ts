@@ -126,7 +126,7 @@ afterAll(async () => {
   rmSync(path, { recursive: true, force: true })
 })
 
-/** One hash tag for each chain. */
+/** For each chain, a Redis hash tag that places a key on that chain. */
 const TAGS = [0, 1].map((chain) => {
   for (let n = 0; ; n++) if (Math.floor(slotOf(`t${n}` as never) / 8192) === chain) return `t${n}`
 })

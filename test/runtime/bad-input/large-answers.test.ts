@@ -1,6 +1,6 @@
 /**
- * No message of a chain is longer than a frame, whatever its keys contain: scans, snapshots, entries, stored
- * results.
+ * Checks that scans, snapshots, entries and stored results never produce a message longer than the maximum
+ * frame size, whatever the keys contain.
  */
 import { describe, expect, test } from 'vitest'
 import { scanBounded } from '../../../chain/recovery/snapshot-outgoing.ts'

@@ -83,5 +83,5 @@ test('options of a cluster are within reason', () => {
   for (const replicationFactor of [0, -3, 1.5]) expect(read({ replicationFactor })).toBeNull()
   expect(read({ durability: 'maybe' })).toBeNull()
   expect(read({ replication: 'magic' })).toBeNull()
-  expect(read({ replication: undefined })).toEqual(good) // written before this option existed
+  expect(read({ replication: undefined })).toEqual(good) // as in a znode from before this option existed
 })

@@ -19,7 +19,7 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-/** A listener for eight connections, of which one network may have four. */
+/** Creates a listener that allows eight connections in total, and four from any one network. */
 function listener() {
   const connections = new HttpConnections(8)
   const open = (port: number, address?: string) => {

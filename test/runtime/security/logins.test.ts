@@ -74,7 +74,8 @@ describe('logins in plain words', () => {
     expect(warnings.length).toBeLessThan(10)
     const results = await Promise.all(guesses)
     expect(results.every((result) => result === 'refused')).toBe(true)
-    // From now on, addresses with a wrong guess are checked last, even if they arrive first.
+    // From now on, logins from an address that has sent a wrong password are checked last, even if they
+    // arrive first.
     const again = Array.from({ length: 200 }, (_, i) =>
       logins.check(claim('ann', `other ${i}`, `10.1.0.${i}`)),
     )

@@ -155,7 +155,7 @@ describe('a full disk', () => {
     try {
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=2m', 'tmpfs', disk], { stdio: 'ignore' })
     } catch {
-      return // no permission to mount, so only other machines run this test
+      return // skip the test, because this machine does not allow mounting
     }
     const quiet = vi.spyOn(console, 'error').mockImplementation(() => {}) // hides errors of the library
     try {

@@ -1,6 +1,6 @@
 /**
- * Power cuts of a log whose file is longer than its records. Unsynced sectors reach the disk in any order, or
- * not at all.
+ * Tests power cuts of a write-ahead log whose file has reserved space after the last record. Unsynced sectors
+ * may reach the disk in any order, or not at all.
  */
 import fs from 'node:fs'
 import os from 'node:os'
@@ -124,8 +124,8 @@ function directoryWith(image: Buffer): string {
 }
 
 /**
- * Makes a log with some synced writes, the last of which begins after record `lastSynced`, and one unsynced
- * write.
+ * Creates a log with several synced writes, followed by one unsynced write. The last synced write begins
+ * after record number `lastSynced`.
  */
 async function writtenLog(rng: Rng) {
   const walDirectory = fs.mkdtempSync(join(directory, 'log-'))

@@ -262,8 +262,8 @@ describe('durability', () => {
       await new Promise((resolve) => setImmediate(resolve))
       wal.appendHint(2, bytes('written alone'))
       wal.writeHints()
-      // Poll for the second write. It happens at once, or only after the background thread has extended the
-      // file with zeros. A hint record causes no sync.
+      // Expect a second write but no second sync, because a hint record needs no sync. Poll, because the
+      // write may have to wait until a background thread has extended the file with zeros.
       await expect.poll(() => [writes.mock.calls.length, syncs.mock.calls.length]).toEqual([2, 1])
       await wal.close()
       expect(start().records.map(({ payload }) => text(payload))).toEqual([

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { ControlWorld } from './control-world.ts'
 
-// Found by seed 2700003263: the joiner had caught up, but its report was lost, and the chain waited for ever.
+// The simulator found this bug with seed 2700003263: a joining server had caught up, but its report to the
+// coordinators was lost, so the chain waited for ever.
 test('a server repeats its reports to coordinators that come back with an old copy', async () => {
   const world = new ControlWorld(1)
   const manager = world.startManager('manager-1')

@@ -7,7 +7,8 @@ describe('a manager whose session survives an outage', () => {
     const { manager } = world.startManager('manager-1')
     await world.seconds(1)
     const servers = ['n1', 'n2'].map((name) => world.startServer(name))
-    // The manager waits ten seconds for a third server, and then begins with fewer.
+    // The manager waits ten seconds for a third server, and then creates the chain with the servers that it
+    // has.
     await world.seconds(7.5)
     for (const { process } of servers) process.crash()
     await world.seconds(1.2)

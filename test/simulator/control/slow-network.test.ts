@@ -15,5 +15,8 @@ test('a session is opened although each member takes longer than its share of th
   expect(client.state).toBe('connected')
 })
 
-/** Connecting and opening a session take two round trips: a second or two. */
+/**
+ * The factor by which the client's links are slowed down. Connecting and opening a session (two round trips)
+ * then take a second or two.
+ */
 const FACTOR = 1_400
