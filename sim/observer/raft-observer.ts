@@ -216,7 +216,7 @@ export class RaftObserver {
   }
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
-    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // the voter's wiped disk may have held the entry
+    if (this.#wiped.has(voter) && !this.#seen.has(voter)) return true // the wiped disk may have held it
     const view = this.#view.coordinators.find((one) => one.name === voter)
     const member = view?.raft ?? this.#seen.get(voter)?.raft
     return member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry)
