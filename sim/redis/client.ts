@@ -110,11 +110,15 @@ export abstract class RedisClient implements FurtherClient {
     return connection
   }
 
-  /** Retries an idempotent request until it succeeds. Follows `MOVED` redirects. */
-  protected async insist(first: string, words: Words): Promise<Reply> {
+  /**
+   * Retries an idempotent request until it succeeds, or until `givesUp` accepts a refusal, which is then
+   * returned. Follows `MOVED` redirects.
+   */
+  protected async insist(first: string, words: Words, givesUp?: (reply: Reply) => boolean): Promise<Reply> {
     for (let address = first; ; await this.sleep(RETRY_MS)) {
       const reply = await this.connectionTo(address).ask(words)
       if (reply !== null && !isRefusal(reply) && !isUncertain(reply)) return reply
+      if (reply !== null && givesUp?.(reply)) return reply
       this.waitsFor = `${words.join(' ')} at ${address}, which answers ${reply}`
       address = movedTo(reply) ?? first
     }

@@ -71,7 +71,10 @@ export class ScanClient extends RedisClient {
     const addresses = servers.some(isProxy)
       ? [this.anyAddress('proxy')]
       : [...masters].map((name) => `${name}:${PORT}`)
-    for (const address of addresses) await this.insist(address, ['flushall'])
+    // A server that is no longer a head refuses for good. Then begin again, with the present heads.
+    const isReadOnly = (reply: Reply) => isError(reply) && reply.startsWith('-READONLY')
+    for (const address of addresses)
+      if (isReadOnly(await this.insist(address, ['flushall'], isReadOnly))) return this.flushAll(RETRY_MS)
     this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
     this.waitsFor = null
   }
