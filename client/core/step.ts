@@ -31,7 +31,7 @@ import {
   send,
   wait,
 } from './tries.ts'
-import { allBefore, hold } from './write-order.ts'
+import { allBefore, hold, isNumberedBefore } from './write-order.ts'
 
 /**
  * Applies one event. The same state and event always give the same effects. Mutates only `state` and `out`.
@@ -232,7 +232,9 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
       // The head has refused this write because an earlier write had not arrived. Normally this write now
       // waits until the earlier writes are resent. But they may all have finished, or have been resent
       // already after this write was sent. Then the wait would never end, so resend this write immediately.
-      return allBefore(request, (earlier) => earlier.call > call)
+      // An earlier write may also have given up its request number meanwhile. This write must then give up
+      // its own, which could otherwise keep the session from having a free number for the earlier write.
+      return allBefore(request, (earlier) => earlier.call > call) || !allBefore(request, isNumberedBefore)
         ? dispatch(state, request, out)
         : hold(state, request)
     case 'after-refresh':

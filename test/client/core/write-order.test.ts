@@ -105,7 +105,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expect(driver.errors.get(id)?.message).toContain('an earlier write has not ended in 500 ms')
   })
 
-  test('a new session numbers the writes in their order, whichever hears of the expire first', () => {
+  test('a new session numbers the writes in their order, whichever hears of the expiry first', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
@@ -129,6 +129,24 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.after(20)
     answer(driver, sent(driver, 'n1 settle 100/2')[0], NEVER)
     sent(driver, 'n1 delete 100/6', 'n1 put 100/7')
+  })
+
+  test('a refused write frees its number if the earlier write waits for a new one', () => {
+    const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
+    driver.put()
+    driver.put()
+    const [first, second] = sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    for (let i = 0; i < 2; i++) {
+      driver.put('other')
+      driver.written(200 + i)
+    }
+    driver.put('other')
+    // The first write gives up its number, and the third write of the other key takes the last free one.
+    driver.fails(first, 'OVERLOADED')
+    driver.after(20)
+    sent(driver, 'n1 put 100/6')
+    driver.fails(second, 'OUT_OF_ORDER')
+    sent(driver, 'n1 put 100/7', 'n1 put 100/8 after 7')
   })
 
   test('5,000 writes wait behind one, and leave in one step', () => {
