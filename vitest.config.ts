@@ -43,6 +43,8 @@ const LONGER = [
     'explore/chain',
     'explore/reduced',
     'paper/figures',
+    'quorum/simulation',
+    'simulator/control/session-timeout',
     'simulator/nemesis',
     'simulator/seeds-2',
     'page/screens',
@@ -51,6 +53,7 @@ const LONGER = [
   ].map((name) => `test/${name}.test.ts`),
   ...[
     'apache-zookeeper',
+    'bad-input-disks',
     'elastic',
     'session-timeout',
     'torture',
