@@ -102,7 +102,8 @@ const CONNECT_TIMEOUT_MS = 5_000
  * @returns when a server has sent the list of servers and chains.
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have
  * answered. `TIMEOUT`: no server has answered in `connectTimeoutMs`. `UNAUTHENTICATED`, at once: the login is
- * wrong or missing. `INCOMPATIBLE_VERSION`, at once: a server's release is too old or too new for this client.
+ * wrong or missing. `INCOMPATIBLE_VERSION`, at once: a server's release is too old or too new for this
+ * client.
  *
  * @example
  * const client = await connect({ servers: ['127.0.0.1:7001', '127.0.0.1:7002'] })
