@@ -49,6 +49,11 @@ export interface ConnectOptions {
   readonly readPolicy?: ReadPolicy
   /** This machine's failure domain, for `readPolicy: 'nearest'`. */
   readonly zone?: string
+  /**
+   * This machine's site, as in `catenary server --site`. With the policies `spread` and `nearest`, reads then
+   * go to another site only if no replica in this one answers. Default: no site is preferred.
+   */
+  readonly site?: string
   /** Default timeout of an operation, retries included. Default: 10,000. */
   readonly timeoutMs?: number
   /** How long `connect` looks for a server. Default: 5000. */
@@ -85,6 +90,7 @@ const CONNECT: Fields<ConnectOptions> = {
   tls: ['object', 'function'],
   readPolicy: ['string'],
   zone: ['string'],
+  site: ['string'],
   timeoutMs: ['number'],
   connectTimeoutMs: ['number'],
   exactlyOnce: ['boolean'],
@@ -162,6 +168,7 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
     bootstrap,
     rng,
     zone,
+    site: options.site,
     exactlyOnce,
     limits: toClientLimits(limits),
     clusterId: options.clusterId,

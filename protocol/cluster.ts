@@ -109,6 +109,11 @@ export interface ServerRegistration {
   readonly redisReplicaPort?: number
   /** The failure domain. Members of one chain are spread over zones. */
   readonly zone: string
+  /**
+   * The data centre or region. Servers of one site are near each other, and far from those of other sites.
+   * Absent if the server was started without one.
+   */
+  readonly site?: string
   /** Identity of the data directory. */
   readonly dataId: string
   /**
@@ -213,7 +218,8 @@ export interface ClusterMap {
    * Default: false.
    */
   readonly delegates?: boolean
-  readonly addresses: Readonly<
-    Record<ServerId, { readonly host: string; readonly port: number; readonly zone: string }>
-  >
+  readonly addresses: Readonly<Record<ServerId, ServerAddress>>
 }
+
+/** Where a server can be reached, and where it is. */
+export type ServerAddress = Pick<ServerRegistration, 'host' | 'port' | 'zone' | 'site'>

@@ -116,7 +116,7 @@ export interface TransportEvents {
 }
 
 /** @throws {StoreError} `BAD_ARGUMENT` if the name is not valid in every transport. */
-export function checkNodeName(what: 'cluster' | 'node', name: string): void {
+export function checkNodeName(what: 'cluster' | 'node' | 'site', name: string): void {
   if (isNodeId(name)) return
   throw new StoreError(
     'BAD_ARGUMENT',

@@ -41,6 +41,8 @@ interface ProxyStoreOptions {
    * servers by name.
    */
   readonly address: Address | null
+  /** This server's site. Forwarded reads go to members in that site, if the chain has any. */
+  readonly site?: string | undefined
   /**
    * Opens the transport with which the proxy forwards requests to other servers, under the name `self`. It
    * logs in as a process of the cluster, because the listener has already checked the Redis client's
@@ -220,7 +222,7 @@ export class ProxyStore implements RedisStore {
   }
 
   async #open(): Promise<Engine> {
-    const { address, ports, dial } = this.#options
+    const { address, site, ports, dial } = this.#options
     const self = `client-${Buffer.from(ports.randomBytes(8)).toString('hex')}`
     const peer = address === null ? this.id : `@${addressText(address)}`
     const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
@@ -228,6 +230,7 @@ export class ProxyStore implements RedisStore {
       bootstrap: [peer],
       rng: ports.rng,
       zone: null,
+      site,
       exactlyOnce: true,
       limits: CLIENT_LIMITS,
       clusterId: this.view.map.clusterId,

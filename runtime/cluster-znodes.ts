@@ -133,6 +133,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObject({
   redisPort: ifValid(openPort),
   redisReplicaPort: ifValid(openPort),
   zone: v.fallback(v.string(), ''),
+  site: ifValid(v.pipe(v.string(), v.check(isNodeId))),
   dataId: v.fallback(v.string(), ''),
   holds: v.fallback(holdsSchema, () => ({})),
   seen: v.fallback(validByName(epoch), () => ({})),

@@ -1,6 +1,6 @@
 /** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
 import { type ChainConfig, lastMoveOf } from '../protocol/chain-config.ts'
-import type { ClusterMap, ServerRegistration } from '../protocol/cluster.ts'
+import type { ClusterMap, ServerAddress, ServerRegistration } from '../protocol/cluster.ts'
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { ChangesCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
@@ -19,7 +19,7 @@ export class ClusterView {
   readonly #clusterId: string
   readonly #memory: DataServerPorts['memory']
   readonly #chains = new Map<ChainId, ChainConfig>()
-  readonly #addresses = new Map<ServerId, { host: string; port: number; zone: string }>()
+  readonly #addresses = new Map<ServerId, ServerAddress>()
   /** Addresses of the Redis listeners. */
   readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number }>()
   #map: ClusterMap | null = null
@@ -82,14 +82,15 @@ export class ClusterView {
    * are down.
    */
   learnServer(registration: ServerRegistration): boolean {
-    const { server, host, port, zone, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
+    const { server, host, port, zone, site, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
     const known = this.#addresses.get(server)
     const listener = this.#redis.get(server)
     const sameListener = (listener?.port ?? 0) === redisPort && (listener?.replicaPort ?? 0) === replicaPort
-    if (known?.host === host && known.port === port && known.zone === zone && sameListener) return false
+    const samePlace = known?.zone === zone && known.site === site
+    if (samePlace && known.host === host && known.port === port && sameListener) return false
     if (redisPort === 0) this.#redis.delete(server)
     else this.#redis.set(server, { host, port: redisPort, replicaPort })
-    this.#addresses.set(server, { host, port, zone })
+    this.#addresses.set(server, { host, port, zone, ...(site !== undefined && { site }) })
     this.#map = null
     return true
   }

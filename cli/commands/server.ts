@@ -1,7 +1,7 @@
 import { packageVersion } from '../../runtime/package-version.ts'
 import { command } from '../command.ts'
 import { insecureOption, refuseOpenBind } from '../open-binds.ts'
-import { flag, number, numberOr, required, textOr } from '../option-kinds.ts'
+import { flag, number, numberOr, required, text, textOr } from '../option-kinds.ts'
 import { clusterOption, coordinatorOption, logOption, splitList, transportOption } from '../options.ts'
 import { runUntilSignal } from '../run.ts'
 import { secretOf, secretOption } from '../secret-option.ts'
@@ -25,6 +25,7 @@ export const serverCommand = command({
       'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',
     ),
     zone: textOr('', 'Failure domain: a chain is spread over zones'),
+    site: text('Data centre or region: a chain keeps the members of one site next to each other'),
     'session-timeout': number(
       'Milliseconds after which this server is considered dead if it is silent. Default: as the cluster has it when this server starts (catenary settings)',
     ),
@@ -63,6 +64,7 @@ export const serverCommand = command({
         port: args.port,
         httpPort: args['http-port'],
         zone: args.zone,
+        site: args.site,
         sessionTimeoutMs: args['session-timeout'] ?? null,
         touchLagMs: args['coordinator-tick'],
         coordinators: splitList(args.coordinator),

@@ -24,6 +24,8 @@ import type { Address } from '../../protocol/transport.ts'
  *   leader.
  * - `tail`: only the tail, as in plain chain replication.
  * - `no-tail`: all but the tail, which then only answers version queries and commits writes (CRAQ §2.3).
+ *
+ * If the client knows its site, `spread` and `nearest` choose among the replicas in that site.
  */
 export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as const
 export type ReadPolicy = (typeof READ_POLICIES)[number]

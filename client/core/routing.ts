@@ -1,5 +1,5 @@
 import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
-import type { ClusterMap } from '../../protocol/cluster.ts'
+import type { ClusterMap, ServerAddress } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import { asServerId } from '../../protocol/ids.ts'
 import type { Readers } from '../../protocol/replication.ts'
@@ -15,9 +15,15 @@ import type { Health } from './health.ts'
 interface ChainRoute {
   readonly config: ChainConfig
   readonly head: ServerId | null
-  /** The servers that may answer a read, for each policy. Empty only if no replica is serving. */
+  /** All servers that may answer a read, in any site. */
+  readonly allReaders: readonly ServerId[]
+  /** The servers that get the reads first, for each policy. Empty only if no replica is serving. */
   readonly readers: Readonly<Record<ReadPolicy, readonly ServerId[]>>
 }
+
+/** How many replicas a read may try before it pauses. A site or a zone is only a preference. */
+export const readerCount = (route: ChainRoute, policy: ReadPolicy): number =>
+  (policy === 'spread' || policy === 'nearest' ? route.allReaders : route.readers[policy]).length
 
 type SetAddress = (server: ServerId, address: Address | null) => void
 
@@ -40,10 +46,11 @@ const STAY_MS = 20
  */
 export class Routing {
   readonly #zone: string | null
+  readonly #site: string | undefined
   readonly #rng: Rng
   readonly #chains = new Map<ChainId, ChainRoute>()
   readonly #slots: (ChainId | null)[] = new Array(SLOT_COUNT).fill(null)
-  readonly #addresses = new Map<ServerId, Address & { readonly zone: string }>()
+  readonly #addresses = new Map<ServerId, ServerAddress>()
   #cursor: number
   #movedOnAtMs = Number.NEGATIVE_INFINITY
   #stays = false
@@ -60,10 +67,16 @@ export class Routing {
   /** Whether the replicas of this cluster grant delegations: leases that let a client cache a key. */
   delegates = false
 
-  /** @param zone - the client's own failure domain, for `nearest`, or null for no preference. */
-  constructor(options: { zone: string | null; rng: Rng; clusterId: string | null }) {
+  /** `zone` and `site` say where the client is. Reads prefer the replicas there. */
+  constructor(options: {
+    zone: string | null
+    site?: string | undefined
+    rng: Rng
+    clusterId: string | null
+  }) {
     this.clusterId = options.clusterId
     this.#zone = options.zone
+    this.#site = options.site
     this.#rng = options.rng
     // Start the round-robin at a random replica. Otherwise clients that start together would all read from
     // the head first.
@@ -137,14 +150,13 @@ export class Routing {
     return newer.map((config) => config.chain)
   }
 
-  #adoptAddress(
-    server: ServerId,
-    address: Address & { readonly zone: string },
-    setAddress: SetAddress,
-  ): void {
+  #adoptAddress(server: ServerId, address: ServerAddress, setAddress: SetAddress): void {
     const before = this.#addresses.get(server)
     this.#addresses.set(server, address)
     if (before?.host !== address.host || before.port !== address.port) setAddress(server, address)
+    if (this.#site === undefined || before?.site === address.site) return
+    // A map may name a member before it has that member's address.
+    for (const [chain, { config }] of this.#chains) this.#chains.set(chain, this.#routeOf(config))
   }
 
   /**
@@ -168,18 +180,20 @@ export class Routing {
     // it only if no other member is serving.
     const serving =
       servers.length > 0 ? servers : config.members.filter((m) => m.serving).map((m) => m.server)
-    const spread = this.#whoReads(serving)
+    const allReaders = this.#whoReads(serving)
+    const local = allReaders.filter((server) => this.#addresses.get(server)?.site === this.#site)
+    const spread = this.#site !== undefined && local.length > 0 ? local : allReaders
     const near = spread.filter((server) => this.#addresses.get(server)?.zone === this.#zone)
-    const tail = spread.slice(-1)
     return {
       config,
       head: config.members[0]?.server ?? null,
+      allReaders,
       readers: {
         spread,
-        head: spread.slice(0, 1),
-        tail,
+        head: allReaders.slice(0, 1),
+        tail: allReaders.slice(-1),
         nearest: near.length > 0 ? near : spread,
-        'no-tail': spread.length > 1 ? spread.slice(0, -1) : spread,
+        'no-tail': allReaders.length > 1 ? allReaders.slice(0, -1) : allReaders,
       },
     }
   }
@@ -219,8 +233,9 @@ export class Routing {
         : this.#roundRobin(candidates, health, avoid)
     if (first !== null) return first
     // None of the policy's replicas is healthy. Fall back to other replicas rather than fail the read.
-    const others = policy === 'tail' ? candidates : route.readers.spread
+    const others = policy === 'tail' ? candidates : route.allReaders
     return (
+      (policy === 'nearest' ? this.#roundRobin(route.readers.spread, health, avoid) : null) ??
       this.#roundRobin(others, health, avoid) ??
       others.find((server) => server !== avoid) ??
       others[0] ??

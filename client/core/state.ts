@@ -142,6 +142,7 @@ interface ClientOptions {
   readonly bootstrap: readonly string[]
   readonly rng: Rng
   readonly zone: string | null
+  readonly site?: string | undefined
   readonly exactlyOnce: boolean
   readonly limits: ClientLimits
   /** The only cluster that this client may read and write. Default: that of the first map. */
@@ -151,14 +152,14 @@ interface ClientOptions {
 }
 
 export function createClientState(options: ClientOptions): ClientState {
-  const { rng, zone, exactlyOnce, bootstrap } = options
+  const { rng, zone, site, exactlyOnce, bootstrap } = options
   const limits = checkLimits(options.limits)
   return {
     limits,
     rng,
     exactlyOnce,
     bootstrap,
-    routing: new Routing({ zone, rng, clusterId: options.clusterId ?? null }),
+    routing: new Routing({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health: new Health(limits.suspectMs),
     inOtherCluster: new Set(),
     sessions: new Map(),

@@ -7,6 +7,7 @@
  * (session and request number), for which the head repeats the first result (ARCHITECTURE §3.2, trap 13).
  * Without an identity, a write that got no answer ends as indefinite.
  */
+
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
@@ -18,6 +19,7 @@ import { describe } from './describe.ts'
 import type { ClientEvent, ClientOutbox, Operation, OperationResult } from './events.ts'
 import { adoptMap, askForMap, mapArrived, mapRequestLost, renewMap, wantMap } from './map-refresh.ts'
 import { NEXT } from './phases.ts'
+import { readerCount } from './routing.ts'
 import { type ClientState, createRequest, mayHaveHappened, type Request } from './state.ts'
 import {
   beginAnew,
@@ -279,7 +281,7 @@ function onPositionLost(state: ClientState, request: Request, failure: Failure, 
   const { chain, server } = request
   if (server !== null) request.lostAt = [...request.lostAt, server]
   const route = chain === null ? null : state.routing.route(chain)
-  const other = route?.readers.spread.find((name) => !request.lostAt.includes(name))
+  const other = route?.allReaders.find((name) => !request.lostAt.includes(name))
   if (other === undefined) return fail(state, request, failure, out)
   send(state, request, other, out)
 }
@@ -296,7 +298,7 @@ function retryElsewhere(state: ClientState, request: Request, out: ClientOutbox)
   const newer = route !== null && route.config.epoch > request.epoch
   const moved =
     operation.destination.type === 'slot' && state.routing.chainOfSlot(operation.destination.slot) !== chain
-  const others = operation.type === 'read' && route !== null ? route.readers[operation.policy].length - 1 : 0
+  const others = operation.type === 'read' && route !== null ? readerCount(route, operation.policy) - 1 : 0
   if (!newer && !moved && request.hops >= others) return wait(state, request, { refresh: true }, out)
   if (!newer) wantMap(state, out)
   request.hops++

@@ -9,7 +9,7 @@ const clusterMapSchema: Schema<ClusterMap> = lenientObject({
   readers: v.optional(v.picklist(['any', 'head', 'tail']), 'any'),
   delegates: ifValid(v.literal(true)),
   chains: v.array(chainConfigSchema),
-  addresses: byName(v.object({ host: v.string(), port, zone: v.string() })),
+  addresses: byName(lenientObject({ host: v.string(), port, zone: v.string(), site: ifValid(v.string()) })),
 })
 
 const texts = new WeakMap<ClusterMap, string>()

@@ -47,6 +47,7 @@ interface ServerProcessOptions {
   readonly port: number
   readonly httpPort: number
   readonly zone: string
+  readonly site?: string | undefined
   /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
   readonly sessionTimeoutMs: number | null
   /**
@@ -159,12 +160,13 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
 function checkOptions(options: ServerProcessOptions): void {
   checkNodeName('node', options.id)
   checkNodeName('cluster', options.clusterName)
+  if (options.site !== undefined) checkNodeName('site', options.site)
   checkTransport(options.transport)
   parseServers(options.coordinators)
 }
 
 function registrationOf(
-  { id, host, zone }: ServerProcessOptions,
+  { id, host, zone, site }: ServerProcessOptions,
   parts: Pick<Parts, 'server' | 'http' | 'redis'> & { readonly dataId: string },
 ): MembershipOptions['registration'] {
   const { server, http, redis, dataId } = parts
@@ -172,6 +174,7 @@ function registrationOf(
     server: asServerId(id),
     host,
     zone,
+    ...(site !== undefined && { site }),
     dataId,
     port: server.address?.port ?? 0,
     httpPort: http.port,
@@ -242,7 +245,7 @@ async function openRedis(
   }: { readonly guard: Guard; readonly tls: NodeTls | null; readonly programs: ProgramHost },
 ): Promise<RedisListener | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
-  const { transport, clusterName: cluster } = options
+  const { transport, clusterName: cluster, site } = options
   if (redisPort === null) return null
   const local = new LocalStore(server)
   // Use the host name, which is in the server's certificate and which all other processes dial.
@@ -255,7 +258,7 @@ async function openRedis(
     openClientTransport({ transport, self, cluster, events, ...security })
   return openRedisListener({
     programs,
-    store: redisProxy ? new ProxyStore({ local, address, ports: programs.ports, dial }) : local,
+    store: redisProxy ? new ProxyStore({ local, address, site, ports: programs.ports, dial }) : local,
     host,
     port: redisPort,
     replicaPort: chainCount > 1 ? (options.redisReplicaPort ?? replicaPortFor(redisPort)) : null,

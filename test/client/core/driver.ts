@@ -34,6 +34,7 @@ export class Driver implements ClientOutbox {
       limits?: Partial<ClientLimits>
       exactlyOnce?: boolean
       zone?: string
+      site?: string
       draw?: () => number
       cache?: CacheLimits
     } = {},
@@ -43,6 +44,7 @@ export class Driver implements ClientOutbox {
       bootstrap: ['@a', '@b'],
       rng: { next: draw },
       zone,
+      site: options.site,
       exactlyOnce,
       limits: { ...CLIENT_LIMITS, ...limits },
       cache,

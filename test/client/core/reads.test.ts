@@ -94,6 +94,24 @@ describe('read policies', () => {
     const driver = Driver.knowing(zoned, { zone: 'east', draw: () => 0.99 })
     expect(new Set(targets(driver, 'nearest', 5, { n1: 50, n2: 1 }))).toEqual(new Set(['n1']))
   })
+
+  test('a client that knows its site reads there, and elsewhere only if those replicas fail', () => {
+    const addresses = Object.entries(map.addresses).map(([server, address]) => [
+      server,
+      { ...address, site: server === 'n3' ? 'b' : 'a' },
+    ])
+    const inSite = (site: string) =>
+      Driver.knowing({ ...map, addresses: Object.fromEntries(addresses) }, { site, draw: () => 0.99 })
+    expect(new Set(targets(inSite('a'), 'spread', 6))).toEqual(new Set(['n1', 'n2']))
+    expect(new Set(targets(inSite('b'), 'nearest', 6, { n3: 50 }))).toEqual(new Set(['n3']))
+    expect(new Set(targets(inSite('c'), 'spread', 6))).toEqual(new Set(['n1', 'n2', 'n3']))
+    expect(targets(inSite('a'), 'tail', 1)).toEqual(['n3'])
+
+    const driver = inSite('b')
+    driver.get()
+    for (const sent of driver.takeRequests()) driver.fails(sent, 'NOT_SERVING')
+    expect(driver.takeRequests().map(({ to }) => to)).toEqual([expect.stringMatching(/n1|n2/)])
+  })
 })
 
 describe('retries', () => {
