@@ -18,6 +18,7 @@ import {
   type ReplicaReport,
   type ServerRegistration,
 } from '../protocol/cluster.ts'
+import type { HealthReport } from '../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, isNodeId, type ServerId } from '../protocol/ids.ts'
 import {
   chainId,
@@ -42,6 +43,7 @@ export const PATHS = {
   cluster: '/catenary/cluster',
   servers: '/catenary/servers',
   incarnations: '/catenary/lives',
+  health: '/catenary/health',
   chains: '/catenary/chains',
   manager: '/catenary/manager',
   drain: '/catenary/drain',
@@ -54,6 +56,7 @@ export const PATHS = {
 export const serverPath = (server: string) => `${PATHS.servers}/${server}`
 export const incarnationPath = (server: string, incarnation: number) =>
   `${PATHS.incarnations}/${server}-${incarnation}`
+export const healthPath = (server: string) => `${PATHS.health}/${server}`
 export const chainPath = (chain: string) => `${PATHS.chains}/${chain}`
 export const syncedPath = (chain: string) => `${chainPath(chain)}/synced`
 export const reportPath = (chain: string, server: string) => `${syncedPath(chain)}/${server}`
@@ -165,6 +168,28 @@ const reportSchema: Schema<ReplicaReport> = lenientObject({
 
 /** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
 export const reportFromJson = (json: string): ReplicaReport | null => parseJson(reportSchema, json)
+
+const duration = v.pipe(v.number(), v.finite(), v.minValue(0))
+
+const healthSchema: Schema<HealthReport> = v.object({
+  server: anyServer,
+  incarnation,
+  syncMs: duration,
+  isDiskHung: v.boolean(),
+  lagMs: duration,
+  isBusy: v.boolean(),
+  links: validByName(
+    v.object({
+      incarnation,
+      state: v.picklist(['answers', 'silent', 'refuses']),
+      roundTripMs: duration,
+      shortestMs: duration,
+    }),
+  ),
+})
+
+/** Parses `/catenary/health/<server>`. Returns null if it is not a valid report. */
+export const healthFromJson = (json: string): HealthReport | null => parseJson(healthSchema, json)
 
 const FORCE = 'force'
 export const drainToData = (order: DrainOrder): string | null => (order === 'at-once' ? FORCE : null)

@@ -14,12 +14,15 @@
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
+import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import {
   chainFromJson,
   chainPath,
   drainFromData,
   drainPath,
+  healthFromJson,
+  healthPath,
   ordersFromData,
   ownerFromJson,
   PATHS,
@@ -34,7 +37,10 @@ import {
 } from '../../runtime/cluster-znodes.ts'
 import type { ChainView, DrainOrder, ManagerView, Orders, SlotOrder } from '../manager/view.ts'
 
-type TreeView = Pick<ManagerView, 'chains' | 'servers' | 'drains' | 'orders' | 'silent' | 'slotOrders'>
+type TreeView = Pick<
+  ManagerView,
+  'chains' | 'servers' | 'drains' | 'orders' | 'silent' | 'health' | 'slotOrders'
+>
 
 interface Cell<Value> {
   value: Value | null
@@ -100,7 +106,8 @@ export class TreeMirror {
     const chainIds = (await this.#list(PATHS.chains)).map(asChainId)
     const heads = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
     const { servers, silent } = await this.#readServers()
-    const [drains, orders, slotOrders, ...reports] = await Promise.all([
+    const [health, drains, orders, slotOrders, ...reports] = await Promise.all([
+      this.#readHealth(servers),
       this.#readDrains(),
       this.#readOrders(),
       this.#readSlotOrders(),
@@ -112,7 +119,7 @@ export class TreeMirror {
       if (head) chains.set(chain, { ...head, reports: reports[i] ?? [] })
     }
     this.#forgetExcept(chainIds, { servers, drains, slotOrders })
-    return { chains, servers, drains, orders, silent, slotOrders }
+    return { chains, servers, drains, orders, silent, health, slotOrders }
   }
 
   async #readChain(chain: ChainId): Promise<Omit<ChainView, 'reports'> | null> {
@@ -145,6 +152,19 @@ export class TreeMirror {
       if (znode && znode.stat.mzxid < (this.#lastMoveZxid ?? 0)) silent.add(registration.server)
     }
     return { servers, silent }
+  }
+
+  async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {
+    const ids = await this.#list(PATHS.health)
+    const znodes = await Promise.all(ids.map((id) => this.#read(healthPath(id))))
+    const health = new Map<ServerId, HealthReport>()
+    for (const [i, id] of ids.entries()) {
+      const znode = znodes[i]
+      const report = znode ? this.#saidBy(znode, healthFromJson) : null
+      if (report?.server === id && servers.get(report.server)?.incarnation === report.incarnation)
+        health.set(report.server, report)
+    }
+    return health
   }
 
   async #readDrains(): Promise<Map<ServerId, DrainOrder>> {
@@ -282,6 +302,8 @@ export class TreeMirror {
       if (kind === 'slots') return id === '' || slotOrders.some(({ name }) => name === id)
       if (kind === 'orders')
         return id === '' || this.#children.get(PATHS.orders)?.value?.includes(id) === true
+      if (kind === 'health')
+        return id === '' || this.#children.get(PATHS.health)?.value?.includes(id) === true
       if (kind === 'drain') return id === '' || drains.has(asServerId(id))
       if (kind !== 'chains' || id === '') return true
       if (!keptChains.has(id)) return false

@@ -1,5 +1,6 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
+import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
 import type { SlotRange } from '../../protocol/slots.ts'
 import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
@@ -72,6 +73,11 @@ export interface ManagerView {
    * last such event.
    */
   readonly silent: ReadonlySet<ServerId>
+  /**
+   * What the registered servers have measured in their present incarnations. A server that has not reported
+   * yet is missing. Absent: none has.
+   */
+  readonly health?: ReadonlyMap<ServerId, HealthReport>
   /** Orders to move slots, the oldest first. Absent: there are none. */
   readonly slotOrders?: readonly SlotOrder[]
 }
