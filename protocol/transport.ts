@@ -99,8 +99,11 @@ export interface TransportEvents {
   /**
    * A link to or from this peer broke, and everything in flight may be lost. The event repeats while messages
    * for the peer cannot be sent.
+   *
+   * `isRefused` is true if nobody listens at the peer's address or subject. Its process has then most likely
+   * ended. That is evidence, and no proof: a firewall may refuse connections, too.
    */
-  onDown(peer: string, reason: string): void
+  onDown(peer: string, reason: string, isRefused?: boolean): void
   /** A link to or from this peer is up. */
   onUp?(peer: string): void
   /**

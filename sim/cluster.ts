@@ -225,6 +225,7 @@ export class SimCluster extends World {
       members: this.coordinatorNames,
       diskModel: this.diskModel,
       harsh: this.harsh,
+      onLeading: (term) => this.managers.get(name)?.onHostLeads(term),
       settings: { tickMs: TICK_MS * pace, zookeeperTickMs: ZOOKEEPER_TICK_MS * pace, snapshotEntries },
     })
   }

@@ -155,7 +155,7 @@ class NatsTransport implements Transport {
     // loss was reported when the stream ended.
     if (stream === undefined || message.headers?.code !== 503) return
     this.#endStream(stream.peer)
-    this.#options.events.onDown(stream.peer, 'nobody listens on its subject')
+    this.#options.events.onDown(stream.peer, 'nobody listens on its subject', true)
   }
 
   /**

@@ -245,7 +245,9 @@ class TcpLink {
     const remote = addressText(this.address)
     const socket = dialSocket(this.address, tls)
     if (this.#dialler.unref) socket.unref()
+    let isRefused = false
     socket.once('error', (error) => {
+      isRefused = 'code' in error && error.code === 'ECONNREFUSED'
       if (isTlsRefusal(error))
         events.onRefused?.(peer, `${remote}: ${tlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
@@ -262,7 +264,7 @@ class TcpLink {
         onHello: (hello) => this.#onHello(connection, own, hello),
         onProof: (payload) => this.#proof?.onFrame(payload),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
-        onClosed: (reason) => this.#fail(`${remote}: ${reason}`),
+        onClosed: (reason) => this.#fail(`${remote}: ${reason}`, isRefused),
       },
     })
     this.#connection = connection
@@ -312,7 +314,7 @@ class TcpLink {
     this.#dialler.events.onUp?.(this.#peer)
   }
 
-  #fail(reason: string): void {
+  #fail(reason: string, isRefused = false): void {
     const stable = this.#up && performance.now() - this.#upSinceMs >= STABLE_MS
     this.#failures = stable ? 0 : this.#failures + 1
     // The backoff grows with the number of failed attempts to connect. Losing an established connection
@@ -322,7 +324,7 @@ class TcpLink {
       performance.now() + backoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
     this.#reset()
     queueMicrotask(() => {
-      if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason)
+      if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isRefused)
     })
   }
 

@@ -4,14 +4,13 @@
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { becomeLeader } from '../../client/recipes/election.ts'
-import type { HeldZnode } from '../../client/recipes/held-znode.ts'
+import { type HeldZnode, predecessor, standInLine } from '../../client/recipes/held-znode.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 
 interface CandidacyOptions {
   readonly client: CoordinatorClient
   readonly name: string
-  /** Called when `leads` may return a different result. */
+  /** Called when `leads` may return a different result, or `claim` may have work. */
   readonly onChange: () => void
   readonly onBug: (error: unknown) => void
 }
@@ -24,6 +23,10 @@ export class Candidacy {
    */
   #state: HeldZnode | CoordinatorError | 'waiting' | null = null
   #hasFailed = false
+  /** The election znodes ahead of ours, first to last, as we last saw them while we waited. */
+  #ahead: readonly string[] = []
+  /** The Raft term for which `claim` has deposed the other candidates. */
+  #claimedIn: number | null = null
 
   constructor(options: CandidacyOptions) {
     this.#options = options
@@ -49,6 +52,7 @@ export class Candidacy {
     const next = state === null ? this.#stand() : state.release().then(() => null)
     const onEnd = (outcome: HeldZnode | CoordinatorError | null) => {
       this.#state = outcome
+      this.#ahead = []
       this.#options.onChange()
     }
     next.then(onEnd, (error) => (isCoordinatorError(error) ? onEnd(error) : this.#options.onBug(error)))
@@ -56,14 +60,51 @@ export class Candidacy {
   }
 
   /**
-   * Becomes a candidate, and resolves when this manager is elected. The manager stays leader while it is
+   * Deletes the election znodes ahead of ours, so that this manager is elected. The manager in the process of
+   * the Raft leader does this. So a manager that dies is replaced as soon as Raft has a new leader, and not
+   * only when its session expires. A deposed manager that is alive may go on for a moment, which is safe.
+   *
+   * It happens once in each Raft term, so that two coordinators that both believe that they lead do not
+   * depose each other's managers again and again.
+   *
+   * @throws {CoordinatorError} if the connection broke. The next call tries again.
+   */
+  async claim(raftTerm: number): Promise<void> {
+    if (this.#claimedIn === raftTerm || this.#ahead.length === 0) return
+    const depose = async (name: string) => {
+      try {
+        await this.#options.client.delete(`${PATHS.manager}/${name}`)
+        return true
+      } catch (error) {
+        if (isCoordinatorError(error, 'NO_NODE')) return false
+        throw error
+      }
+    }
+    // Delete the first one last, so that no candidate in between is elected.
+    const deposed = await Promise.all([...this.#ahead].reverse().map(depose))
+    if (deposed.includes(true)) this.#claimedIn = raftTerm
+  }
+
+  /**
+   * Becomes a candidate, and resolves when this manager is elected. This is the recipe `becomeLeader`, except
+   * that it notes who is ahead. The manager stays leader while it is
    * disconnected. That is safe, because it acts only by writing znodes, and those writes fail once its
    * session has expired.
    */
   async #stand(): Promise<HeldZnode> {
     const { client, name, onChange } = this.#options
     if (this.#hasFailed) await leaveLine(client)
-    const held = await becomeLeader(client, PATHS.manager, { data: name, keepWhileCutOff: true })
+    const held = await standInLine(client, {
+      parent: PATHS.manager,
+      label: 'candidate',
+      data: name,
+      keepWhileCutOff: true,
+      blockedBy: (own, line) => {
+        this.#ahead = line.slice(0, line.indexOf(own))
+        if (this.#ahead.length > 0) onChange()
+        return predecessor(own, line)
+      },
+    })
     held.signal.addEventListener('abort', onChange)
     return held
   }

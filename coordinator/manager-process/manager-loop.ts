@@ -66,6 +66,11 @@ interface ManagerPorts extends ControlPorts {
 export interface Manager {
   /** Stops this manager. It gives up the leadership immediately, so that a standby manager takes over. */
   stop(): Promise<void>
+  /**
+   * Tells the manager in which Raft term the coordinator in its own process leads, or null if it does not.
+   * The manager of the Raft leader takes office at once (see `Candidacy.claim`).
+   */
+  onHostLeads(raftTerm: number | null): void
   status(): ManagerStatus
 }
 
@@ -127,6 +132,8 @@ export class ManagerLoop implements Manager {
   #lastChange: string | null = null
   #problem: string | null = null
   #changes = 0
+  /** The Raft term in which the coordinator in this process leads, or null. */
+  #hostLeadsIn: number | null = null
 
   constructor(options: ManagerOptions, ports: ManagerPorts) {
     this.#options = options
@@ -168,6 +175,11 @@ export class ManagerLoop implements Manager {
     this.#pace.stop()
     await this.#client.close()
     await this.#done
+  }
+
+  onHostLeads(raftTerm: number | null): void {
+    this.#hostLeadsIn = raftTerm
+    if (raftTerm !== null) this.#pace.wakeUp()
   }
 
   #onState(state: CoordinatorState): void {
@@ -231,6 +243,7 @@ export class ManagerLoop implements Manager {
       term.notes = null
       this.#waiting = []
       this.#misplaced = []
+      if (this.#hostLeadsIn !== null) await term.candidacy.claim(this.#hostLeadsIn)
       return 'something changes' // a watch fires when the manager ahead of us in the election leaves
     }
     if (!term.office) {

@@ -67,6 +67,8 @@ export async function startCoordinatorProcess(
   const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
+  // The manager starts before this coordinator's first election timeout, so it misses no election.
+  let manager: Manager | null = null
   const member = await startCoordinator({
     id,
     members,
@@ -80,6 +82,7 @@ export async function startCoordinatorProcess(
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
     logger,
+    onLeading: (term) => manager?.onHostLeads(term),
     onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
   })
   // The manager connects to the coordinators that the Raft log lists, in preference to those in the options.
@@ -87,10 +90,8 @@ export async function startCoordinatorProcess(
   const known = member.memberAddresses.map(addressText)
   const named = members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
-  const manager: Manager | null =
-    options.manager === null
-      ? null
-      : startManager({ coordinator: addresses, name: id, options: options.manager, access, logger })
+  if (options.manager !== null)
+    manager = startManager({ coordinator: addresses, name: id, options: options.manager, access, logger })
   const session = followUsers(guard, addresses, nodeControlPorts(logger, access))
   const http = await openHttpListener({
     host: options.httpHost,

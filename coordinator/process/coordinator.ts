@@ -181,7 +181,7 @@ class MemberHost implements Coordinator {
           if (!isMember) throw new FrameError('it is no process of this cluster')
           member.onPayload(asMemberId(from), decodePayload(payload))
         },
-        onDown: (peer) => member.onLinkLost(asMemberId(peer)),
+        onDown: (peer, _reason, isRefused) => member.onLinkLost(asMemberId(peer), isRefused),
         onProtocolError: closedLines(logger, 'peer connection closed: not our protocol, or nobody of ours'),
       },
     })
@@ -209,6 +209,7 @@ class MemberHost implements Coordinator {
       },
       logger,
       processFacts: processFactsOf(this.#options, () => this.#clientAddress?.port ?? 0),
+      onLeading: (term) => this.#options.onLeading?.(term),
       onFailure: (error) => this.#onFailure(error),
     }
   }

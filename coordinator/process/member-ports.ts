@@ -36,6 +36,8 @@ export interface MemberPorts {
   readonly logger: Logger
   /** Facts about the process, for ZooKeeper's admin commands such as `envi` and `conf`. Default: none. */
   readonly processFacts?: ProcessFacts
+  /** Called when the role changes, with the Raft term in which this member leads, or null if it does not. */
+  onLeading?(term: number | null): void
   /** Called once, when this member has failed and stopped sending messages. */
   onFailure(error: Error): void
 }

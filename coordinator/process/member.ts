@@ -45,6 +45,11 @@ const TICK_MS = 50
 const TREE_BYTES_MAX = 512 * 1024 * 1024
 /** How often a coordinator tells the leader which client sessions were active, so that they do not expire. */
 const HEARD_MS = 100
+/**
+ * How often a follower dials its leader again at once, after a link broke. One attempt is not enough: the two
+ * connections to a dying process break one after the other, and it may still accept a new one in between.
+ */
+const REDIALS_MAX = 4
 
 export class CoordinatorMember {
   /** Accepts the connections of clients. */
@@ -79,6 +84,8 @@ export class CoordinatorMember {
    */
   #leaderlessMs: number | null = null
   #saidHeardMs = 0
+  /** How often we have dialled the leader again since its last payload. */
+  #redials = 0
   /**
    * Requests for a linearizable read that failed because no Raft leader confirmed them. They are retried at
    * the next tick.
@@ -171,6 +178,7 @@ export class CoordinatorMember {
     if (!isMember && !mayKnowMore) throw new FrameError('it is no member of this ensemble')
     for (const message of messages)
       if (isMember || message.type === 'raft') this.#onPeerMessage(from, message)
+    if (from === this.#leader) this.#redials = 0
     this.#touched()
   }
 
@@ -197,9 +205,23 @@ export class CoordinatorMember {
     }
   }
 
-  /** Called when messages to this peer, or from it, may have been lost. */
-  onLinkLost(peer: MemberId): void {
-    if (!this.#stopped) this.#forwarder.onLinkLost(peer)
+  /**
+   * Called when messages to this peer, or from it, may have been lost. If the peer is the leader, we dial it
+   * again, to find out whether its process has ended.
+   *
+   * @param isRefused - whether nobody listens at the peer's address.
+   */
+  onLinkLost(peer: MemberId, isRefused = false): void {
+    if (this.#stopped) return
+    this.#forwarder.onLinkLost(peer)
+    if (peer !== this.#leader) return
+    if (isRefused) this.#raftHost.step({ type: 'member-gone', member: peer })
+    else if (this.#redials < REDIALS_MAX) {
+      this.#redials += 1
+      // A transport dials only when it has something to send. This message has no other effect.
+      this.#ports.peers.send(peer, { type: 'heard', sessions: [] })
+      this.#touched()
+    }
   }
 
   /** The storage reports: every write up to this one would survive a power cut. */
@@ -304,6 +326,7 @@ export class CoordinatorMember {
       if (leader !== null && leader !== this.#leader) this.#elections += 1
       this.#leader = leader
       this.#forwarder.onRole(leader, term)
+      this.#ports.onLeading?.(role === 'leader' ? term : null)
     },
     touched: () => this.#touched(),
     failed: (error) => this.fail(error),
@@ -524,5 +547,6 @@ export class CoordinatorMember {
     this.#raftHost.stop()
     this.#snapshots.stop()
     this.listener.stop()
+    this.#ports.onLeading?.(null)
   }
 }

@@ -144,6 +144,8 @@ export interface CoordinatorOptions extends MemberSettings {
    * once.
    */
   readonly onFailure?: (error: Error) => void
+  /** Called when the role changes, with the Raft term in which this member leads, or null if it does not. */
+  readonly onLeading?: (term: number | null) => void
 }
 
 const NUMBER = /-(\d{1,3})$/

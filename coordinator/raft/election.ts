@@ -26,6 +26,12 @@ import {
 } from './state.ts'
 
 /**
+ * Ticks between the pre-votes of two members whose leader is gone. Members tick at different moments, so two
+ * ticks leave at least one tick for a pre-vote to finish before the next one begins.
+ */
+const TURN_TICKS = 2
+
+/**
  * The election restriction (Raft §5.4.1): the candidate's last entry must have a higher term than ours, or
  * the same term and at least the same index. "The longest log wins" would be wrong: a log with the terms 5 6
  * 7 is longer than one with 5 8, but the entry of term 8 may be committed.
@@ -47,11 +53,47 @@ export function hasLiveLeader(raft: Raft): boolean {
 
 export function onElectionTick(raft: Raft, out: RaftOutbox): void {
   raft.electionElapsed += 1
+  if (raft.vacancy !== null) {
+    raft.vacancy.ticks += 1
+    standInTurn(raft, out)
+  }
   if (raft.electionElapsed < raft.electionTimeout) return
   if (mayStand(raft)) return startPreVote(raft, out)
   // A non-voting member (learner) or a removed member cannot become leader, so it starts no election.
   restartElectionTimer(raft)
   raft.leader = null
+}
+
+/**
+ * Handles the news that a member's process has ended. If it was our leader, we stop protecting it, and ask
+ * for pre-votes.
+ *
+ * Departs: Raft notices a dead leader only by the election timeout. A wrong report still deposes nobody,
+ * because a pre-vote needs a majority of members that have all lost the leader.
+ */
+export function onMemberGone(raft: Raft, member: MemberId, out: RaftOutbox): void {
+  if (raft.role.type !== 'follower' || raft.leader !== member) return
+  raft.leader = null
+  raft.vacancy = { leader: member, term: raft.term, ticks: 0 }
+  standInTurn(raft, out)
+}
+
+/**
+ * Starts a pre-vote if it is our turn to replace a leader that is gone. All voters get that news at the same
+ * moment, and would split the vote if all stood at once. So they take turns in the order of their names. The
+ * turns repeat, because a pre-vote fails if the others have not had the news yet, or have longer logs. They
+ * end after one election timeout, or when a real election begins, which must have time for its disk writes.
+ */
+function standInTurn(raft: Raft, out: RaftOutbox): void {
+  const { vacancy } = raft
+  if (vacancy === null) return
+  if (raft.leader !== null || raft.term !== vacancy.term || vacancy.ticks > raft.limits.electionTicksMin) {
+    raft.vacancy = null
+    return
+  }
+  if (vacancy.ticks % TURN_TICKS !== 0) return
+  const line = raft.voters.filter((voter) => voter !== vacancy.leader)
+  if (line[(vacancy.ticks / TURN_TICKS) % line.length] === raft.self) startPreVote(raft, out)
 }
 
 /**

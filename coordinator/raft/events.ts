@@ -59,6 +59,12 @@ export type RaftEvent =
    */
   | { readonly type: 'transfer-leadership'; readonly to: MemberId }
   /**
+   * A connection to this member was refused, so its process has ended. If it was the leader, the election
+   * begins without the election timeout. A wrong event is safe. Never send it to a group whose leader reads
+   * under a lease, because that lease rests on the election timeout.
+   */
+  | { readonly type: 'member-gone'; readonly member: MemberId }
+  /**
    * Proposes a new list of members, which may add or remove at most one voter. The answer is `proposed` or
    * `rejectProposal`.
    */

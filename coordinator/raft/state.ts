@@ -46,8 +46,18 @@ export interface Raft {
    * §5.2).
    */
   electionTimeout: number
+  /** Set from the news that the leader's process has ended, until the election of its successor begins. */
+  vacancy: Vacancy | null
   incoming: IncomingSnapshot | null
   readonly reads: ForwardedReads
+}
+
+interface Vacancy {
+  /** The leader that is gone, and the term that it led. */
+  readonly leader: MemberId
+  readonly term: Term
+  /** Ticks since the news. */
+  ticks: number
 }
 
 export type Role =
@@ -176,6 +186,7 @@ export function createRaft(options: RaftOptions): Raft {
     leader: null,
     electionElapsed: 0,
     electionTimeout: drawElectionTimeout(rng, limits),
+    vacancy: null,
     incoming: null,
     reads: {
       incarnation: Math.floor(rng.next() * 2 ** 48),

@@ -10,6 +10,7 @@ import {
   checkQuorum,
   hasLiveLeader,
   onElectionTick,
+  onMemberGone,
   onPreVoteReply,
   onPreVoteRequest,
   onTimeoutNow,
@@ -75,6 +76,8 @@ function dispatch(raft: Raft, event: RaftEvent, out: RaftOutbox): void {
       return onSnapshotChunkRead(raft, event.to, event, out)
     case 'transfer-leadership':
       return onTransferLeadership(raft, event.to, out)
+    case 'member-gone':
+      return onMemberGone(raft, event.member, out)
     case 'change-membership':
       return onChangeMembership(raft, event, out)
     default:

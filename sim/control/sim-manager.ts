@@ -39,6 +39,12 @@ export class SimManager {
     return this.#manager.status()
   }
 
+  /** See `Manager.onHostLeads`. */
+  onHostLeads(raftTerm: number | null): void {
+    this.#incarnation.promised()
+    this.#manager.onHostLeads(raftTerm)
+  }
+
   /** Stops being the active manager, so that a standby manager takes over. */
   stop(): void {
     this.#incarnation.promised()

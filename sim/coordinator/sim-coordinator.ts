@@ -39,6 +39,8 @@ export interface SimCoordinatorOptions extends SimSite {
    * in production.
    */
   readonly onFailure?: (error: Error) => void
+  /** Called when the role changes, with the Raft term in which this coordinator leads, or null. */
+  readonly onLeading?: (term: number | null) => void
 }
 
 /**
@@ -151,7 +153,7 @@ export class SimCoordinator implements CoordinatorView {
       harsh,
       events: {
         onPayload: (from, payload) => this.#onPayload(from, payload),
-        onDown: (peer) => present()?.onLinkLost(asMemberId(peer)),
+        onDown: (peer, _reason, isRefused) => present()?.onLinkLost(asMemberId(peer), isRefused),
       },
     })
     network.listen(process, CLIENT_LISTENER, (link, from) => {
@@ -184,6 +186,7 @@ export class SimCoordinator implements CoordinatorView {
       snapshots: this.#snapshots,
       writeSnapshot: (meta, parts, done) => this.#snapshots.write(meta, parts, done),
       logger: traceLogger(process),
+      onLeading: (term) => this.#options.onLeading?.(term),
       onFailure: (error) => {
         this.#failure = error
         this.#options.onFailure?.(error)

@@ -8,7 +8,7 @@ import type { SimProcess } from './process.ts'
  */
 interface MessageEvents {
   onPayload(from: string, payload: unknown): void
-  onDown(peer: string, reason: string): void
+  onDown(peer: string, reason: string, isRefused?: boolean): void
 }
 
 /**
@@ -164,7 +164,7 @@ export class SimTransport {
       onDown: (reason) => {
         if (this.#dialled.get(to) !== link) return
         this.#dialled.delete(to)
-        this.#events.onDown(to, reason)
+        this.#events.onDown(to, reason, reason === 'refused')
       },
     }
     const link: Link = this.#network.dial(this.#process, to, this.#listener, events, this.#self)

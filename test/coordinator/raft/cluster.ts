@@ -130,6 +130,8 @@ export class Cluster {
     if (!node.member.up) return rng.chance(0.3) ? this.#restart(node) : undefined
     if (rng.chance(this.faults.cut)) this.#cutOff(node)
     if (rng.chance(this.faults.compact)) return this.#compact(node)
+    // The news is mostly wrong, and must do no harm.
+    if (rng.chance(this.faults.cut)) return this.#feed(node, { type: 'member-gone', member: this.#pick().id })
     if (rng.chance(this.faults.transfer))
       return this.#feed(node, { type: 'transfer-leadership', to: this.#pick().id })
     if (rng.chance(this.faults.change)) return this.#changeMembers()

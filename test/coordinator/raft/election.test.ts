@@ -262,3 +262,41 @@ describe('terms (Raft §5.1)', () => {
     expect(reply?.message).toEqual({ type: 'vote-reply', term: 5, granted: false })
   })
 })
+
+describe('a leader whose process has ended', () => {
+  function followerOfA(self: string): Member {
+    const member = new Member({ self })
+    member.receive(A, heartbeat(1))
+    return member
+  }
+  const gone = { type: 'member-gone', member: A } as const
+  /** Returns the ticks after the news at which the member asks for pre-votes. */
+  function turnsOf(member: Member): number[] {
+    const steps = [member.step(gone), ...Array.from({ length: electionTicksMin + 4 }, () => member.tick())]
+    return steps.flatMap((effects, tick) => (effects.sent('pre-vote-request').length > 0 ? [tick] : []))
+  }
+
+  test('the others ask for pre-votes in turns, for one election timeout', () => {
+    expect(turnsOf(followerOfA('b'))).toEqual([0, 4, 8])
+    expect(turnsOf(followerOfA('c'))).toEqual([2, 6, 10])
+  })
+
+  test('a member grants a pre-vote only once it has the news itself', () => {
+    const member = followerOfA('c')
+    const grants = () => member.receive(B, preVoteRequest(1, 0, 0)).sent('pre-vote-reply')[0]?.message.granted
+    member.step({ type: 'member-gone', member: B })
+    expect(grants()).toBe(false)
+    member.step(gone)
+    expect(grants()).toBe(true)
+  })
+
+  test.each([
+    ['the leader is heard again', A, heartbeat(1)],
+    ['an election begins', B, voteRequest(2, 0, 0)],
+  ])('the turns end when %s', (_, from, message) => {
+    const member = followerOfA('c')
+    member.step(gone)
+    member.receive(from, message)
+    expect(member.tick(electionTicksMin - 1).sent('pre-vote-request')).toEqual([])
+  })
+})
