@@ -9,8 +9,8 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { Seq, ServerId } from '../protocol/ids.ts'
 import { recommit } from './commit.ts'
 import type { Outbox } from './events.ts'
-import { answerQuery, beginQuery } from './read-path.ts'
-import { isHead, isLeaseValid, isTail, type Replica, selfMember } from './state.ts'
+import { answerQuery, askTail, beginQuery } from './read-path.ts'
+import { isHead, isLeaseValid, isTail, type Query, type Replica, selfMember } from './state.ts'
 
 /**
  * Whether the waiting reads need a barrier instead of a version query. A barrier is a message that passes
@@ -20,16 +20,35 @@ export const needsBarrier = (replica: Replica): boolean => replica.barrierNext |
 
 /** Sends one barrier to the head for all waiting reads. */
 export function sendBarrier(replica: Replica, out: Outbox): void {
-  const { config, counters, self } = replica
+  const { config, counters } = replica
   const query = beginQuery(replica, 'barrier')
   if (query === null || config === null) return
   replica.barrierNext = false
   counters.barriers++
   counters.barrierReads += query.reads.length
-  const head = config.members[0]
-  if (isHead(replica)) moveBarrier(replica, query.id, self, out)
-  else if (head !== undefined)
-    out.send(head.server, { type: 'barrier', epoch: config.epoch, query: query.id, origin: self })
+  askHead(replica, query, out)
+}
+
+function askHead(replica: Replica, { id }: Query, out: Outbox): void {
+  const { config, self } = replica
+  const head = config?.members[0]
+  if (isHead(replica)) moveBarrier(replica, id, self, out)
+  else if (config !== null && head !== undefined)
+    out.send(head.server, { type: 'barrier', epoch: config.epoch, query: id, origin: self })
+}
+
+/**
+ * Sends the version query or barrier in flight again, because it may have been lost. It keeps its number and
+ * its reads, so the reply to an earlier copy still counts, however far away the tail is.
+ */
+export function repeatQuery(replica: Replica, out: Outbox): void {
+  const { query } = replica
+  if (query === null) return
+  query.requestedAt = replica.nowMs
+  if (query.reads.length === 0)
+    replica.query = null // acks have answered them all
+  else if (query.kind === 'version') askTail(replica, query, out)
+  else askHead(replica, query, out)
 }
 
 /**

@@ -169,6 +169,11 @@ export interface WaitingRead {
   readonly options: ReadOptions
   readonly since: Millis
   readonly verdictAtWallMs?: ClientRead['verdictAtWallMs']
+  /**
+   * The seq of the newest dirty version of the read's keys when it arrived. The read may be answered once
+   * that has committed. It is unset if the read arrived without a lease or in an earlier epoch.
+   */
+  met?: Seq | undefined
 }
 
 /** A read that is about to be answered from the clean store. */

@@ -224,7 +224,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
   },
 
   onFenced({ config, expiry }, server) {
-    if (config?.members[0]?.server === server) expiry.verdicts.askAnew()
+    if (config?.members[0]?.server === server) expiry.verdicts.sendAgain()
   },
 
   beforeTick: expireDelegations,

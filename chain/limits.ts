@@ -51,7 +51,7 @@ export interface ChainLimits {
   readonly inFlightBytesMax: number
   /**
    * Most unconfirmed bytes of entries in flight to a joiner. It is small, so that a joiner does not delay
-   * other traffic.
+   * other traffic. A far joiner gets a multiple.
    */
   readonly joinerBytesMax: number
   /**
@@ -61,7 +61,7 @@ export interface ChainLimits {
    */
   readonly linkBytesMax: number
   readonly snapshotPageBytes: number
-  /** Most unconfirmed snapshot pages in flight. */
+  /** Most unconfirmed snapshot pages in flight to a near joiner. A far one gets a multiple. */
   readonly snapshotPagesInFlight: number
   /**
    * While clients use a replica, sending its snapshot takes at most this fraction of the time (above 0, up to
@@ -84,7 +84,10 @@ export interface ChainLimits {
   readonly resultBytesMax: number
   /** An idle client session ends after this long. A client never retries for longer than half of it. */
   readonly sessionIdleMs: number
-  /** A link request or query that was not answered is repeated after this long. */
+  /**
+   * A link request or query that was not answered is repeated after this long. The answer to the earlier copy
+   * still counts (`round-trip.ts`).
+   */
   readonly retryMs: number
   /** Interval of a link's heartbeats. */
   readonly heartbeatMs: number

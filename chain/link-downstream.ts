@@ -9,8 +9,10 @@ import { invariant } from '../protocol/invariants.ts'
 import { learnCommit } from './commit.ts'
 import type { Outbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
-import { beginOutgoing, rewindOutgoing } from './recovery/snapshot-outgoing.ts'
+import { answerCommitted } from './read-path.ts'
+import { beginOutgoing, measureDistance, rewindOutgoing, windowsOf } from './recovery/snapshot-outgoing.ts'
 import { hasGivenUp } from './recovery/unreadable.ts'
+import { roundTripAbove } from './round-trip.ts'
 import { chainDurableOf, type DownstreamLink, isTail, type Replica, targetOf } from './state.ts'
 
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
@@ -35,7 +37,7 @@ export function pumpDownstream(replica: Replica, out: Outbox): void {
     replica.downstream = null
     return
   }
-  const { appendBytesMax, inFlightBytesMax } = boundsOf(replica)
+  const { appendBytesMax, inFlightBytesMax } = boundsOf(replica, downstream)
   while (
     downstream.sent < log.last &&
     downstream.unconfirmedBytes < inFlightBytesMax &&
@@ -84,6 +86,7 @@ function sendAppend(
     upstreamDurable,
     commit: log.commit.seq,
     sentAt: replica.nowMs,
+    aboveMs: Math.floor(roundTripAbove(replica) + downstream.hopMs),
   })
   downstream.sent = asSeq(downstream.sent + entries.length)
   downstream.toldDurable = upstreamDurable
@@ -99,7 +102,9 @@ export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbo
   downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
   // The tail's downstream neighbour is a joining replica. Its ack only repeats the commit point that the tail
   // sent, so the tail learns nothing from it.
-  if (!isTail(replica)) learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
+  if (isTail(replica) || message.commit <= replica.log.commit.seq) return
+  learnCommit(replica, asSeq(Math.min(message.commit, replica.log.last)), out)
+  answerCommitted(replica, out)
 }
 
 /**
@@ -109,7 +114,13 @@ export function onAck(replica: Replica, from: ServerId, message: Ack, out: Outbo
 export function heardOf(replica: Replica, downstream: DownstreamLink, message: Ack): void {
   const from = downstream.server
   downstream.heardAt = replica.nowMs
-  if (message.echo >= 0) downstream.hopMs = downstream.hopMs * 0.8 + (replica.nowMs - message.echo) * 0.2
+  downstream.belowMs = Math.min(message.belowMs, replica.limits.stallMs)
+  if (message.echo >= 0 && message.echo <= replica.nowMs) {
+    const hopMs = replica.nowMs - message.echo
+    downstream.hopMs = downstream.hopMs * 0.8 + hopMs * 0.2
+    downstream.leastHopMs = Math.min(downstream.leastHopMs ?? hopMs, hopMs)
+    if (downstream.snapshot !== null) measureDistance(downstream.snapshot, message.echo, hopMs)
+  }
   invariant(
     'InprocessRequests',
     message.received <= downstream.sent,
@@ -184,6 +195,8 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
     sentAt: asMillis(0),
     heardAt: replica.nowMs,
     hopMs: old?.server === from ? old.hopMs : 0,
+    leastHopMs: null,
+    belowMs: 0,
     snapshot,
   }
   out.send(from, accept)
@@ -223,11 +236,14 @@ const gathers = ({ nowMs }: Replica, { snapshot }: DownstreamLink): boolean =>
  * Returns the size limits for appends. A joiner may lack many entries, but no write waits for it. So it gets
  * smaller appends, and this server can answer clients between them.
  */
-function boundsOf(replica: Replica): Pick<ChainLimits, 'appendBytesMax' | 'inFlightBytesMax'> {
+function boundsOf(
+  replica: Replica,
+  downstream: DownstreamLink,
+): Pick<ChainLimits, 'appendBytesMax' | 'inFlightBytesMax'> {
   const { joinerBytesMax, appendBytesMax, inFlightBytesMax } = replica.limits
   if (!isTail(replica)) return replica.limits
   return {
     appendBytesMax: Math.min(appendBytesMax, joinerBytesMax / 4),
-    inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax),
+    inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax * windowsOf(downstream)),
   }
 }

@@ -12,6 +12,7 @@ import type { Outbox } from './events.ts'
 import { persistRewrite } from './recovery/rewrite.ts'
 import { advanceIncoming, beginIncoming, storePage } from './recovery/snapshot-incoming.ts'
 import { hasGivenUp, isDamaged } from './recovery/unreadable.ts'
+import { patienceMs, roundTripBelow } from './round-trip.ts'
 import { durableOf, isJoiner, isTail, type Replica, selfMember, sourceOf } from './state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
@@ -32,6 +33,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
     return
   upstream.heardAt = replica.nowMs
   upstream.echo = message.sentAt
+  upstream.aboveMs = Math.min(message.aboveMs, replica.limits.stallMs)
   if (message.entries.some((entry, i) => entry.seq !== message.previous.seq + 1 + i)) {
     out.note(`${from} sends entries that do not follow each other: links again`)
     return relinkUpstream(replica, out)
@@ -106,6 +108,7 @@ export function sendAck(replica: Replica, out: Outbox): void {
     commit: log.commit.seq,
     received: log.last,
     echo: upstream.echo,
+    belowMs: Math.floor(roundTripBelow(replica)),
   })
   upstream.ackedCommit = log.commit.seq
   upstream.ackedReceived = log.last
@@ -137,6 +140,7 @@ export function relinkUpstream(replica: Replica, out: Outbox): void {
     handsOff: false,
     told: false,
     echo: asMillis(-1),
+    aboveMs: replica.upstream?.server === source.server ? replica.upstream.aboveMs : 0,
     ackedCommit: NO_SEQ,
     ackedReceived: NO_SEQ,
     ackedBytes: replica.log.addedBytes,
@@ -277,7 +281,10 @@ function caughtUp(replica: Replica, out: Outbox): void {
 
 // Broken links.
 
-/** Repeats a handshake that was not answered, and begins a new one if the link has gone silent. */
+/**
+ * Repeats a handshake that was not answered, under the same number. Begins a new one if the link has gone
+ * silent, which discards the appends and pages that are under way.
+ */
 export function repairUpstream(replica: Replica, out: Outbox): void {
   const { upstream, incoming, limits, nowMs } = replica
   if (upstream === null) return
@@ -285,9 +292,11 @@ export function repairUpstream(replica: Replica, out: Outbox): void {
     if (nowMs - upstream.requestedAt >= limits.retryMs) requestLink(replica, out)
     return
   }
-  const silent = nowMs - upstream.heardAt >= limits.retryMs * 4
+  const silent = nowMs - upstream.heardAt >= patienceMs(replica, limits.retryMs * 4)
   const stuck =
-    incoming !== null && incoming.upTo === null && nowMs - incoming.progressAt >= limits.retryMs * 8
+    incoming !== null &&
+    incoming.upTo === null &&
+    nowMs - incoming.progressAt >= patienceMs(replica, limits.retryMs * 8)
   if (stuck) incoming.progressAt = nowMs
   if (silent || stuck) relinkUpstream(replica, out)
 }

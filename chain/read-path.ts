@@ -3,12 +3,13 @@
  * once. If a key is dirty, it asks the tail what has committed, and answers with that version.
  *
  * Departs: a version query names no key. The tail replies with its commit point, which is valid for all keys,
- * so one query serves many reads. Both replicas also need a lease. Reads without a lease are in `barrier.ts`.
+ * so one query serves many reads. A read is also answered if the acks are faster than the reply. Both
+ * replicas also need a lease. Reads without a lease are in `barrier.ts`.
  */
 
 import { tailOf } from '../protocol/chain-config.ts'
 import type { Failure, ReadCommand, Versioned } from '../protocol/commands.ts'
-import type { Key, Seq, ServerId } from '../protocol/ids.ts'
+import { asSeq, type Key, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { failure, refuseReadFields } from './commands/refusals.ts'
 import { learnCommit, recommit } from './commit.ts'
@@ -32,7 +33,7 @@ export function strongRead(replica: Replica, read: ClientRead, out: Outbox, hold
   // The read must not join a query that is already in flight, because the tail may have replied before the
   // read began.
   // Rule: share-query-in-flight
-  replica.waitingReads.push(waitingReadOf(replica, read))
+  replica.waitingReads.push(waitingReadOf(replica, read, newestMet(replica, read.command)))
 }
 
 /**
@@ -105,7 +106,47 @@ export function valuesOf(
 export const waitingReadOf = (
   { nowMs }: Replica,
   { request, command, options, verdictAtWallMs }: ClientRead,
-): WaitingRead => ({ request, command, options, since: nowMs, verdictAtWallMs })
+  met?: Seq,
+): WaitingRead => ({ request, command, options, since: nowMs, verdictAtWallMs, met })
+
+/**
+ * Returns the seq of the newest dirty version of a read's keys. Without a lease it returns undefined, because
+ * the chain may have committed newer versions without this replica.
+ */
+function newestMet(replica: Replica, command: ReadCommand): Seq | undefined {
+  const { log } = replica
+  // Rule: acks-answer-without-lease
+  if (!isLeaseValid(replica)) return undefined
+  let newest = 0
+  for (const key of command.type === 'scan' ? log.dirtyKeys() : command.keys) {
+    if (command.type === 'scan' && !key.startsWith(command.prefix)) continue
+    // Rule: acks-answer-too-early
+    newest = Math.max(newest, log.newestDirtyVersion(key)?.seq ?? 0)
+  }
+  return asSeq(newest)
+}
+
+/**
+ * Answers the waiting reads for which every version that they met has committed. So a dirty read takes no
+ * longer than the write that it met, even if it has to wait for the next query.
+ *
+ * Such a read arrived under a lease, so this replica then had every entry that was committed anywhere. The
+ * store now has all those that write the read's keys, and only committed ones. So the keys had the store's
+ * values at some moment after the read began, and the lease is no longer needed.
+ */
+export function answerCommitted(replica: Replica, out: Outbox): void {
+  const { query, waitingReads, log } = replica
+  if (query === null && waitingReads.length === 0) return
+  const due: WaitingRead[] = []
+  const staysWaiting = (read: WaitingRead) => {
+    if (read.met === undefined || read.met > log.commit.seq) return true
+    due.push(read)
+    return false
+  }
+  if (query !== null) query.reads = query.reads.filter(staysWaiting)
+  replica.waitingReads = waitingReads.filter(staysWaiting)
+  for (const read of due) answerLater(replica, read, out)
+}
 
 /** Sends one version query to the tail for all waiting reads. Called when an iteration ends. */
 export function sendVersionQuery(replica: Replica, out: Outbox): void {
@@ -114,10 +155,14 @@ export function sendVersionQuery(replica: Replica, out: Outbox): void {
   if (query === null || config === null) return
   counters.versionQueries++
   counters.versionQueryReads += query.reads.length
-  const tail = tailOf(config)
   if (isTail(replica)) onVersionReply(replica, query.id, log.commit.seq, out)
-  else if (tail !== null)
-    out.send(tail.server, { type: 'version-query', epoch: config.epoch, query: query.id })
+  else askTail(replica, query, out)
+}
+
+export function askTail({ config }: Replica, { id }: Query, out: Outbox): void {
+  const tail = config === null ? null : tailOf(config)
+  if (config !== null && tail !== null)
+    out.send(tail.server, { type: 'version-query', epoch: config.epoch, query: id })
 }
 
 /**
@@ -125,7 +170,8 @@ export function sendVersionQuery(replica: Replica, out: Outbox): void {
  */
 export function beginQuery(replica: Replica, kind: Query['kind']): Query | null {
   if (replica.query !== null || replica.waitingReads.length === 0 || replica.config === null) return null
-  replica.query = { id: ++replica.queries, kind, askedAt: replica.nowMs, reads: replica.waitingReads }
+  const { nowMs, waitingReads: reads } = replica
+  replica.query = { id: ++replica.queries, kind, askedAt: nowMs, requestedAt: nowMs, reads }
   replica.waitingReads = []
   return replica.query
 }
@@ -185,6 +231,7 @@ export function answerQuery(replica: Replica, { kind, reads }: Query, commit: Se
   )
   if (selfMember(replica)?.leaving !== false) return failReads(replica, reads, 'is leaving the chain', out)
   for (const read of reads) answerLater(replica, { isAsked: true, ...read }, out)
+  answerCommitted(replica, out)
 }
 
 /**
@@ -223,18 +270,13 @@ export function takeBackQuery(replica: Replica): void {
   replica.query = null
 }
 
-/** Cancels a query that has timed out, so that the next flush sends a new one. */
-export function repeatQuery(replica: Replica): void {
-  const { query, nowMs, limits } = replica
-  if (query !== null && nowMs - query.askedAt >= limits.retryMs) takeBackQuery(replica)
-}
-
 /**
  * Cancels the version query and the barriers of an older epoch. The chain may have another tail now, so their
- * replies are no longer valid (docs/PROTOCOL.md, trap 4).
+ * replies are no longer valid (docs/PROTOCOL.md, trap 4). Acks of the new epoch answer no waiting read.
  */
 export function forgetQuery(replica: Replica): void {
   takeBackQuery(replica)
+  for (const read of replica.waitingReads) read.met = undefined
   replica.barriers.clear()
 }
 

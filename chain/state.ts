@@ -58,6 +58,8 @@ interface UpstreamLink {
    * so that the predecessor can measure the round-trip time.
    */
   echo: Millis
+  /** The round trip between the head and this replica, as the predecessor has reported it. */
+  aboveMs: number
   ackedCommit: Seq
   ackedReceived: Seq
   /** The log's `addedBytes` at the last ack. */
@@ -90,7 +92,12 @@ export interface DownstreamLink {
   toldCommit: Seq
   sentAt: Millis
   heardAt: Millis
+  /** The round trip to the successor, as a moving average. */
   hopMs: number
+  /** The shortest round trip to the successor, or null before the first one. */
+  leastHopMs: number | null
+  /** The round trip between the successor and the tail, as the successor has reported it. */
+  belowMs: number
   snapshot: OutgoingSnapshot | null
 }
 
@@ -113,8 +120,11 @@ interface ReplicaCounters {
 export interface Query {
   readonly id: number
   readonly kind: 'version' | 'barrier'
+  /** When the query was first sent. All its reads began before that. */
   readonly askedAt: Millis
-  readonly reads: readonly WaitingRead[]
+  /** When the query was last sent. */
+  requestedAt: Millis
+  reads: readonly WaitingRead[]
 }
 
 /**

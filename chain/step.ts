@@ -8,7 +8,7 @@ import { type ChainConfig, tailOf } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asEpoch, asSeq, type ServerId } from '../protocol/ids.ts'
 import { invariant, unreachable } from '../protocol/invariants.ts'
-import { needsBarrier, onBarrier, onBarrierReply, passBarriers, sendBarrier } from './barrier.ts'
+import { needsBarrier, onBarrier, onBarrierReply, passBarriers, repeatQuery, sendBarrier } from './barrier.ts'
 import { learnDurable } from './commit.ts'
 import {
   onConfig,
@@ -29,15 +29,7 @@ import {
   requestLink,
   sendAck,
 } from './link-upstream.ts'
-import {
-  onClearedRead,
-  onRead,
-  onVersionQuery,
-  onVersionReply,
-  repeatQuery,
-  sendVersionQuery,
-  takeBackQuery,
-} from './read-path.ts'
+import { onClearedRead, onRead, onVersionQuery, onVersionReply, sendVersionQuery } from './read-path.ts'
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './recovery/snapshot-outgoing.ts'
 import { forgetUnreadable, noteUnreadable } from './recovery/unreadable.ts'
@@ -155,7 +147,8 @@ function flush(replica: Replica, out: Outbox): void {
 function onTick(replica: Replica, out: Outbox): void {
   replica.hooks.beforeTick(replica, out)
   repairUpstream(replica, out)
-  repeatQuery(replica)
+  const { query, nowMs, limits } = replica
+  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) repeatQuery(replica, out)
   forgetUnreadable(replica)
   suspectNeighbours(replica)
   replica.hooks.afterTick(replica, out)
@@ -209,7 +202,7 @@ function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMe
   // Force an append even if there are no new entries. It names the last entry that was sent, so the successor
   // notices that it has missed some.
   if (downstream?.server === from) downstream.toldDurable = asSeq(-1)
-  if (tailOf(config)?.server === from) takeBackQuery(replica)
+  if (tailOf(config)?.server === from) repeatQuery(replica, out)
   replica.hooks.onFenced(replica, from)
   if (upstream?.server !== from) return
   if (upstream.linked) upstream.ackWanted = true

@@ -90,6 +90,8 @@ export type ChainMessage =
       readonly commit: Seq
       /** The sender's monotonic clock, in ms. `ack` echoes it, and the sender measures the round trip. */
       readonly sentAt: Millis
+      /** The measured round trip between the head and the receiver, in whole ms. Only timeouts use it. */
+      readonly aboveMs: number
     }
   /**
    * Successor to predecessor: all entries up to `commit` have committed. Acks are cumulative, so a later ack
@@ -102,6 +104,8 @@ export type ChainMessage =
       readonly commit: Seq
       readonly received: Seq
       readonly echo: Millis
+      /** The measured round trip between the sender and the tail, in whole ms. Only timeouts use it. */
+      readonly belowMs: number
     }
   /**
    * One page of a snapshot, which copies a replica's data to its successor. Each page is read from the
@@ -123,7 +127,7 @@ export type ChainMessage =
       readonly upTo: Seq
     }
   | { readonly type: 'snapshot-ack'; readonly epoch: Epoch; readonly attempt: number; readonly page: number }
-  /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). */
+  /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). A repeat has the same number. */
   | { readonly type: 'version-query'; readonly epoch: Epoch; readonly query: number }
   /**
    * The tail's reply to `version-query`. `commit` is null if the tail cannot be sure of the answer, because

@@ -97,6 +97,11 @@ export class Verdicts<Read> {
     return reads
   }
 
+  /** Has the current query sent again at once. The answer to an earlier copy still counts. */
+  sendAgain(): void {
+    if (this.#query !== null) this.#query.sentAt = null
+  }
+
   /**
    * Discards the current query about expired keys and the head's earlier answers, so that all waiting reads
    * ask the head again. This is needed in a new epoch: each answer names a seq to wait for, and that seq may

@@ -17,6 +17,7 @@ import type { ClientWrite, Outbox } from '../events.ts'
 import type { Previous } from '../hooks.ts'
 import { giveUpParked, park, parkEarly, takeEarly, takeUp } from '../parking/parked.ts'
 import { abandonReads } from '../read-path.ts'
+import { patienceMs } from '../round-trip.ts'
 import { isHead, type Replica, selfMember } from '../state.ts'
 
 declare module '../state.ts' {
@@ -39,8 +40,9 @@ export const yields = (replica: Replica): boolean => replica.config?.yielding ==
  * so that every client learns the outcome of its write. Draining has a timeout, because a write cannot commit
  * while another member or a link is down.
  */
-export const endsItsWork = ({ leavingSince, nowMs, limits }: Replica): boolean =>
-  leavingSince !== null && nowMs - leavingSince < limits.retryMs * 4
+export const endsItsWork = (replica: Replica): boolean =>
+  replica.leavingSince !== null &&
+  replica.nowMs - replica.leavingSince < patienceMs(replica, replica.limits.retryMs * 4)
 
 /**
  * Sets what a replica that steps down or leaves reports to the manager. A head that steps down reports

@@ -6,13 +6,13 @@ import {
   asSeq,
   asSessionId,
   type Key,
+  type Millis,
   NO_SEQ,
   type Seq,
   type ServerId,
 } from '../../protocol/ids.ts'
 import { chainMessageBytes, originBytes } from '../../protocol/message-bytes.ts'
 import type { Outbox } from '../events.ts'
-import type { ChainLimits } from '../limits.ts'
 import type { DownstreamLink, Replica } from '../state.ts'
 import type { CleanStore, SessionRecord, StoredItem } from '../store/clean-store.ts'
 import type { OutgoingSnapshot, SentPage, SnapshotCursor } from './snapshot-state.ts'
@@ -29,6 +29,10 @@ export function beginOutgoing(replica: Replica): OutgoingSnapshot {
     nextPage: 0,
     unconfirmed: [],
     isBusy: false,
+    confirmedAt: asMillis(0),
+    distanceMs: null,
+    workMs: 0,
+    busyPagesMax: 1,
     pausedUntil: asMillis(0),
     gathersUntil: asMillis(0),
   }
@@ -50,7 +54,9 @@ export function pumpSnapshot(replica: Replica, out: Outbox): void {
   const { downstream, config, limits } = replica
   const snapshot = downstream?.snapshot ?? null
   if (downstream === null || snapshot === null || config === null) return
-  while (!snapshot.sentLast && mayCopy(replica, snapshot) && out.maySend?.(downstream.server) !== false) {
+  // A large window fills over several iterations, so that none of them takes long.
+  for (let count = 0; count < limits.snapshotPagesInFlight; count++) {
+    if (!mayCopy(replica, downstream, snapshot) || out.maySend?.(downstream.server) === false) return
     const before = snapshot.sent
     const { items, sessions, sent, isLast } = nextPage(replica.store, snapshot, limits.snapshotPageBytes)
     const message = {
@@ -77,12 +83,38 @@ export function pumpSnapshot(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Whether another page may be sent. While clients use this replica, only one page is in flight, and a pause
- * follows each page.
+ * Whether another page may be sent. While clients use this replica, few pages are in flight, and a pause
+ * follows each page. Bytes are limited too, because one large value can make a page very large.
  */
-function mayCopy({ nowMs, limits }: Replica, snapshot: OutgoingSnapshot): boolean {
-  if (snapshot.isBusy && (nowMs < snapshot.pausedUntil || snapshot.unconfirmed.length > 0)) return false
-  return hasRoom(snapshot, limits)
+function mayCopy(
+  { nowMs, limits }: Replica,
+  downstream: DownstreamLink,
+  snapshot: OutgoingSnapshot,
+): boolean {
+  const { sentLast, isBusy, unconfirmed } = snapshot
+  if (sentLast || (isBusy && (nowMs < snapshot.pausedUntil || unconfirmed.length >= snapshot.busyPagesMax)))
+    return false
+  const pagesMax = limits.snapshotPagesInFlight * windowsOf(downstream)
+  return unconfirmed.length < pagesMax && pagesBytes(unconfirmed) < limits.inFlightBytesMax
+}
+
+/** A shorter round trip than this cannot be told from the time that a message waits in a busy server. */
+const FAR_MS = 10
+
+/**
+ * Returns the factor by which the limits on the data in flight to a joiner grow with its distance. With fixed
+ * limits, the sender would spend most of each round trip waiting.
+ */
+export const windowsOf = ({ leastHopMs }: DownstreamLink): number =>
+  1 + Math.floor((leastHopMs ?? 0) / (2 * FAR_MS))
+
+/**
+ * Notes the round trip of an append that was sent at `sentAt`. It counts as the distance only if no page was
+ * in flight then, because the append would have waited behind that page.
+ */
+export function measureDistance(snapshot: OutgoingSnapshot, sentAt: Millis, hopMs: number): void {
+  if (sentAt <= snapshot.confirmedAt || sentAt >= (snapshot.unconfirmed[0]?.sentAt ?? Infinity)) return
+  snapshot.distanceMs = Math.min(snapshot.distanceMs ?? hopMs, hopMs)
 }
 
 /**
@@ -96,25 +128,31 @@ const requestsOf = ({ counters, log }: Replica): number =>
 const PAUSE_MS_MAX = 500
 
 /**
- * Computes the pause after a page, which leaves time for clients. The page's round-trip time measures its
- * cost at this server, on the network, and at the joiner, which may run on the same machine.
+ * Computes the pause after a page, which leaves time for clients. The page's round trip measures its cost at
+ * this server, on the network, and at the joiner, which may run on the same machine. The distance is not
+ * work. So a far joiner has several pages in flight, and gets as many in a second as a near one.
  */
 function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentPage): void {
   const { nowMs, limits } = replica
+  const flightMs = nowMs - page.sentAt
+  const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
+  let periodMs = flightMs / limits.copyShare
+  snapshot.busyPagesMax = 1
+  if (distanceMs >= FAR_MS) {
+    // The time that this page has waited behind the previous one is the previous page's work.
+    const workMs = Math.max(WORK_MS_MIN, nowMs - Math.max(page.sentAt + distanceMs, snapshot.confirmedAt))
+    snapshot.workMs = snapshot.workMs === 0 ? workMs : snapshot.workMs * 0.75 + workMs * 0.25
+    periodMs = snapshot.workMs / limits.copyShare
+    snapshot.busyPagesMax = Math.ceil(distanceMs / periodMs)
+  }
   snapshot.isBusy = requestsOf(replica) !== page.requests
-  const pauseMs = (nowMs - page.sentAt) * (1 / limits.copyShare - 1)
-  snapshot.pausedUntil = asMillis(nowMs + Math.min(pauseMs, PAUSE_MS_MAX))
+  snapshot.confirmedAt = nowMs
+  const nextAt = page.sentAt + periodMs * snapshot.busyPagesMax
+  snapshot.pausedUntil = asMillis(Math.min(nextAt, nowMs + PAUSE_MS_MAX))
 }
 
-/**
- * Whether another page may be in flight. Bytes are limited too, because one large value can make a page very
- * large.
- */
-function hasRoom({ unconfirmed }: OutgoingSnapshot, limits: ChainLimits): boolean {
-  return (
-    unconfirmed.length < limits.snapshotPagesInFlight && pagesBytes(unconfirmed) < limits.inFlightBytesMax
-  )
-}
+/** The least cost of a page. A smaller measurement is an error in the distance. */
+const WORK_MS_MIN = 0.5
 
 const pagesBytes = (pages: OutgoingSnapshot['unconfirmed']): number =>
   pages.reduce((sum, { bytes }) => sum + bytes, 0)

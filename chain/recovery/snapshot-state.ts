@@ -27,6 +27,14 @@ export interface OutgoingSnapshot {
   unconfirmed: SentPage[]
   /** Whether clients used this replica while the last confirmed page was in flight. */
   isBusy: boolean
+  /** When the last page was confirmed. */
+  confirmedAt: Millis
+  /** The shortest round trip that was measured while no page was in flight, or null before the first one. */
+  distanceMs: number | null
+  /** The time that a page costs, without the distance, as a moving average. */
+  workMs: number
+  /** Most pages in flight while clients use this replica. */
+  busyPagesMax: number
   /** The next page is not sent before this time, which leaves time for clients. */
   pausedUntil: Millis
   /**

@@ -6,6 +6,7 @@
  * An expired key is treated like any other stale data: it is returned until its deletion arrives. Only a
  * `bounded-age` read limits for how long.
  */
+
 import { type Consistency, isExpired, type ReadOptions, type Versioned } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
@@ -13,6 +14,7 @@ import type { ClientRead, Outbox, WaitingRead } from '../events.ts'
 import { yields } from '../leaving/leaving.ts'
 import { type DirtyVersion, versionedOf } from '../log.ts'
 import { failReads, strongRead, tooLarge, valuesOf, waitingReadOf } from '../read-path.ts'
+import { patienceMs } from '../round-trip.ts'
 import { newestPage, SKIPPED_MAX } from '../scans/newest-page.ts'
 import { refusedForSlots, touchesGiven } from '../slots/slot-owner.ts'
 import { committedVersion, lastVersion } from '../slots/version-clock.ts'
@@ -196,7 +198,7 @@ function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): bool
  */
 export function giveUpBehindReads(replica: Replica, out: Outbox): void {
   const isLate = ({ since, request }: WaitingRead) =>
-    replica.nowMs - since >= replica.limits.stallMs || out.isWanted?.(request) === false
+    replica.nowMs - since >= patienceMs(replica, replica.limits.stallMs) || out.isWanted?.(request) === false
   const late = replica.behindReads.filter(isLate)
   if (late.length === 0) return
   replica.behindReads = replica.behindReads.filter((read) => !isLate(read))

@@ -223,11 +223,12 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
   writePositions(to, message.previous)
   writeCounts(to, message.upstreamDurable, message.commit)
   to.millis(message.sentAt)
+  to.count(message.aboveMs)
   writeEntries(to, message.entries)
 }
 
 function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): void {
-  writeCounts(to, message.attempt, message.commit, message.received)
+  writeCounts(to, message.attempt, message.commit, message.received, message.belowMs)
   // In an `ack`, `echo` repeats the send time of an `append`, so that the predecessor can measure the round
   // trip. If no `append` has arrived yet, `echo` is negative and is not written.
   to.flag(message.echo >= 0)
@@ -256,8 +257,9 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       return readAppend(reader, epoch)
     case KIND.ack: {
       const [attempt, commit, received] = [reader.count(), readSeq(reader), readSeq(reader)]
+      const belowMs = reader.count()
       const echo = reader.flag() ? reader.millis() : asMillis(-1)
-      return { type: 'ack', epoch, attempt, commit, received, echo }
+      return { type: 'ack', epoch, attempt, commit, received, echo, belowMs }
     }
     case KIND['version-query']:
       return { type: 'version-query', epoch, query: reader.count() }
@@ -337,8 +339,9 @@ function readAppend(reader: FieldReader, epoch: Epoch): ChainMessage {
   const upstreamDurable = readSeq(reader)
   const commit = readSeq(reader)
   const sentAt = reader.millis()
+  const aboveMs = reader.count()
   const entries = readEntries(reader)
-  return { type: 'append', epoch, attempt, previous, entries, upstreamDurable, commit, sentAt }
+  return { type: 'append', epoch, attempt, previous, entries, upstreamDurable, commit, sentAt, aboveMs }
 }
 
 function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {

@@ -100,7 +100,7 @@ export function askBackups(state: PrimaryBackup, out: Outbox): void {
     query,
     waitsFor: new Set(backups.map(({ server }) => server)),
     reads: state.waitingReads.splice(0),
-    askedAt: replica.nowMs,
+    requestedAt: replica.nowMs,
   }
   replica.counters.barriers++
   replica.counters.barrierReads += state.round.reads.length
@@ -143,9 +143,12 @@ export function takeBackRound(state: PrimaryBackup): void {
   state.round = null
 }
 
-export function repeatRound(state: PrimaryBackup): void {
-  const { round, replica } = state
-  if (round !== null && replica.nowMs - round.askedAt >= replica.limits.retryMs) takeBackRound(state)
+/** Sends the barrier again to the backups that have not replied. Replies to the earlier copy still count. */
+export function repeatRound({ round, replica, config }: PrimaryBackup, out: Outbox): void {
+  if (round === null || config === null || replica.nowMs - round.requestedAt < replica.limits.retryMs) return
+  round.requestedAt = replica.nowMs
+  for (const server of round.waitsFor)
+    out.send(server, { type: 'barrier', epoch: config.epoch, query: round.query, origin: replica.self })
 }
 
 export function abandonReads(state: PrimaryBackup, reason: string, out: Outbox): void {

@@ -20,7 +20,8 @@ export interface Round {
   readonly query: number
   readonly waitsFor: Set<ServerId>
   readonly reads: readonly WaitingRead[]
-  readonly askedAt: Millis
+  /** When the barrier was last sent. */
+  requestedAt: Millis
 }
 
 export interface PrimaryBackup {

@@ -198,7 +198,7 @@ function onTick(state: PrimaryBackup, out: Outbox): void {
   repairUpstream(replica, out)
   giveUpBehindReads(replica, out)
   tendParked(replica, out)
-  repeatRound(state)
+  repeatRound(state, out)
   const { upstream, limits, nowMs } = replica
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(state) ?? above
@@ -232,6 +232,7 @@ function ackDurable({ replica }: PrimaryBackup, out: Outbox): void {
     commit: log.commit.seq,
     received: durable,
     echo: upstream.echo,
+    belowMs: 0,
   })
   upstream.ackedReceived = durable
   upstream.ackWanted = false

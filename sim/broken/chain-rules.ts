@@ -137,6 +137,14 @@ export const CHAIN_RULES = {
     rule: 'a read never joins a version query that is already on its way',
     mutant: { change: joiningTheQuery, noticed: { seed: 1 } },
   },
+  'acks-answer-without-lease': {
+    rule: 'acks answer a waiting read only if it arrived under a lease',
+    mutant: { change: 'remove', noticed: { seed: 1 } },
+  },
+  'acks-answer-too-early': {
+    rule: 'acks answer a waiting read only once the newest version of each of its keys has committed',
+    mutant: { change: 'remove', noticed: { seed: 1 } },
+  },
   'dirty-reads': {
     rule: 'a replica asks the tail before it answers a strong read of a dirty key',
     replica: { step: showingDirty },

@@ -10,7 +10,7 @@ import { checkSuccession, describe, sameIncarnation } from '../rules/configurati
 import { checkLinks } from '../rules/neighbours.ts'
 import { must } from '../rules/violation.ts'
 import { CommittedLog } from './committed-log.ts'
-import { isUnchanged, newSeen, remember, type Seen } from './seen-replica.ts'
+import { isUnchanged, newSeen, newWaitingRead, remember, type Seen } from './seen-replica.ts'
 import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
 
 /** One chain: its history, its configurations, and its replicas as they were seen last. */
@@ -349,14 +349,15 @@ export class ChainObserver {
 
   /**
    * Checks the invariant ReadUnderLease: once a committed configuration has removed a replica, that replica
-   * answers no strong read locally.
+   * answers no strong read locally, and lets no new read wait for acks alone.
    */
   #checkReads(chain: Chain, seen: Seen, replica: Replica): void {
     const { counters, query, self, incarnation } = replica
     const asked = seen.query
     const answered =
       asked !== null && asked !== query && asked.kind === 'version' && tookAnswer(replica, asked)
-    if (counters.localReads === seen.localReads && !answered) return
+    const waitsForAcks = newWaitingRead(seen, replica)?.met !== undefined
+    if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
     if (!this.#leasesHold || chain.newest === null) return
     must(
       'ReadUnderLease',
@@ -445,7 +446,8 @@ const holds = ({ log }: Replica, entry: Position): boolean => entry.seq < log.ba
  * instead.
  */
 function tookAnswer(replica: Replica, query: Query): boolean {
-  const [read] = query.reads
+  // Acks may have answered the other reads, for which no lease is needed any more.
+  const read = query.reads.find(({ met }) => met === undefined || met > replica.log.commit.seq)
   if (read === undefined || !replica.serving || selfMember(replica)?.leaving !== false) return false
   return !replica.waitingReads.includes(read) && replica.query?.reads.includes(read) !== true
 }

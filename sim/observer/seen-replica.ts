@@ -1,3 +1,4 @@
+import type { WaitingRead } from '../../chain/events.ts'
 import type { Query, Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -12,6 +13,8 @@ export interface Seen {
   commit: number
   localReads: number
   query: Query | null
+  /** When the newest read arrived that has waited for the tail, by the replica's clock. */
+  waitingSince: number
   /**
    * The uncommitted entries that the replica has received, by seq. The observer keeps them, because the
    * replica's log may already have dropped an entry when the observer sees its commit.
@@ -35,6 +38,7 @@ export const newSeen = (replica: Replica): Seen => ({
   commit: 0,
   localReads: replica.counters.localReads,
   query: null,
+  waitingSince: -1,
   got: dirtyOf(replica),
   last: -1,
   sent: 0,
@@ -48,6 +52,7 @@ export const isUnchanged = (seen: Seen, replica: Replica): boolean =>
   seen.commit === replica.log.commit.seq &&
   seen.localReads === replica.counters.localReads &&
   seen.query === replica.query &&
+  newWaitingRead(seen, replica) === null &&
   seen.config === replica.config &&
   seen.serving === replica.serving &&
   seen.incarnation === replica.incarnation &&
@@ -62,11 +67,18 @@ export function remember(seen: Seen, replica: Replica): void {
   seen.commit = replica.log.commit.seq
   seen.localReads = replica.counters.localReads
   seen.query = replica.query
+  seen.waitingSince = newWaitingRead(seen, replica)?.since ?? seen.waitingSince
   for (const seq of seen.got.keys()) if (seq <= seen.commit) seen.got.delete(seq)
   seen.last = replica.log.last
   seen.sent = replica.downstream?.sent ?? 0
   seen.received = replica.downstream?.received ?? 0
   seen.linked = replica.upstream?.linked ?? false
+}
+
+/** Returns the newest read that waits for the tail, if it has arrived since the observer looked last. */
+export function newWaitingRead(seen: Seen, { waitingReads, query }: Replica): WaitingRead | null {
+  const read = waitingReads.at(-1) ?? query?.reads.at(-1)
+  return read !== undefined && read.since > seen.waitingSince ? read : null
 }
 
 /** The uncommitted entries in a replica's log, by seq. Used when the replica has just started. */

@@ -146,7 +146,7 @@ function eventOf(
       return message(above, { type, epoch, incarnation: asIncarnation(1), ...link })
     }
     case 'append': {
-      const news = { upstreamDurable: log.last, commit: log.commit.seq, sentAt: asMillis(0) }
+      const news = { upstreamDurable: log.last, commit: log.commit.seq, sentAt: asMillis(0), aboveMs: 0 }
       return message(above, { type, epoch, attempt: up, previous: log.lastPosition, entries: [], ...news })
     }
     case 'ack':
@@ -157,6 +157,7 @@ function eventOf(
         commit: log.commit.seq,
         received: asSeq(1),
         echo: asMillis(0),
+        belowMs: 0,
       })
     case 'snapshot-page': {
       const page = { page: 0, items: [], sessions: [], done: true, upTo: log.commit.seq }

@@ -307,5 +307,5 @@ test('what a successor has dropped before it heard of a move is repeated without
   iterate({ type: 'message', from, message: { type: 'config-request', epoch } })
   expect(sent.splice(0)).toEqual(['config'])
   iterate({ type: 'message', from, message: { type: 'config-request', epoch: asEpoch(3) } })
-  expect(sent).toEqual(['append', 'version-query'])
+  expect(sent).toEqual(['version-query', 'append'])
 })

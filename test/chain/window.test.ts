@@ -112,6 +112,7 @@ test('what is sent before anything is confirmed stays far below what a link take
     received: asSeq(5000),
     commit: asSeq(0),
     echo: asMillis(-1),
+    belowMs: 0,
   } as const
   step(replica, { type: 'message', from: n2, message: ack }, out)
   sent.length = 0
@@ -148,6 +149,7 @@ test('entries and pages of a snapshot together stay below it, too; confirmations
       received: asSeq(received),
       commit: asSeq(0),
       echo: asMillis(-1),
+      belowMs: 0,
     } as const
     step(replica, { type: 'message', from: n2, message: ack }, out)
     step(replica, { type: 'flush' }, out)

@@ -240,6 +240,7 @@ describe('our protocol, ill used', () => {
       upstreamDurable: asSeq(HUGE),
       commit: asSeq(HUGE),
       sentAt: asMillis(1),
+      aboveMs: 0,
     }
     const [id, other] = [{ incarnation: asIncarnation(7), attempt: far }, 'nobody' as const]
     const accept = { last: asSeq(HUGE), transfer: 3, serving: true, from: nowhere }
@@ -249,7 +250,15 @@ describe('our protocol, ill used', () => {
         { type: 'link-request', epoch, ...id, last: nowhere, commit: nowhere, transfer: -1 },
         { type: 'link-accept', epoch, ...id, ...accept },
         { type: 'append', epoch, attempt: far, ...append, entries: [entry, entry] },
-        { type: 'ack', epoch, attempt: far, commit: asSeq(HUGE), received: asSeq(HUGE), echo: asMillis(0) },
+        {
+          type: 'ack',
+          epoch,
+          attempt: far,
+          commit: asSeq(HUGE),
+          received: asSeq(HUGE),
+          echo: asMillis(0),
+          belowMs: 0,
+        },
         {
           type: 'snapshot-page',
           epoch,

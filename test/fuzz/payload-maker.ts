@@ -315,9 +315,18 @@ export class PayloadMaker {
           upstreamDurable: last,
           commit,
           sentAt: asMillis(1),
+          aboveMs: 0,
         }
       case 'ack':
-        return { type, epoch, attempt, commit, received: last, echo: asMillis(rng.pick([-1, 0, 1e15])) }
+        return {
+          type,
+          epoch,
+          attempt,
+          commit,
+          received: last,
+          echo: asMillis(rng.pick([-1, 0, 1e15])),
+          belowMs: 0,
+        }
       case 'version-query':
       case 'snapshot-ack':
         return type === 'version-query' ? { type, epoch, query } : { type, epoch, attempt, page }

@@ -46,6 +46,7 @@ test('a server that cannot read its predecessor says of which chain and which en
     upstreamDurable: NO_SEQ,
     commit: NO_SEQ,
     sentAt: asMillis(1),
+    aboveMs: 0,
   }
   const payload = spoiled(encodeChainBatch([{ chain: c0, message: append }]))
   for (let i = 0; i < 2; i++)

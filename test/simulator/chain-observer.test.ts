@@ -329,13 +329,25 @@ describe('leases', () => {
   test('ReadUnderLease: so it does with what a tail told it', () => {
     const world = World.whole()
     const read = { request: 1, command: {}, options: {}, since: 0 } as never
-    world.at('n2').query = { id: 1, kind: 'version', askedAt: asMillis(0), reads: [read] }
+    world.at('n2').query = {
+      id: 1,
+      kind: 'version',
+      askedAt: asMillis(0),
+      requestedAt: asMillis(0),
+      reads: [read],
+    }
     world.look('n2')
     world.publish(config(2, 'n1 n3'))
     world.at('n2').query = null
     world.at('n2').waitingReads = [read]
     expect(() => world.look('n2')).not.toThrow()
-    world.at('n2').query = { id: 2, kind: 'version', askedAt: asMillis(0), reads: [read] }
+    world.at('n2').query = {
+      id: 2,
+      kind: 'version',
+      askedAt: asMillis(0),
+      requestedAt: asMillis(0),
+      reads: [read],
+    }
     world.at('n2').waitingReads = []
     world.look('n2')
     world.at('n2').query = null
@@ -345,7 +357,13 @@ describe('leases', () => {
   test('a barrier needs no lease', () => {
     const world = World.whole()
     const read = { request: 1, command: {}, options: {}, since: 0 } as never
-    world.at('n2').query = { id: 1, kind: 'barrier', askedAt: asMillis(0), reads: [read] }
+    world.at('n2').query = {
+      id: 1,
+      kind: 'barrier',
+      askedAt: asMillis(0),
+      requestedAt: asMillis(0),
+      reads: [read],
+    }
     world.look('n2')
     world.publish(config(2, 'n1 n3'))
     world.at('n2').query = null

@@ -154,6 +154,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       counters: 'skip',
       selfCache: 'skip',
       hopMs: 'skip',
+      confirmedAt: 'skip', // it matters only for a measured distance
       limits: 'skip',
       hooks: 'skip',
       cleanShift: 'skip', // derived from the log and the store
@@ -165,7 +166,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       pausedUntil: (until) => Math.max(0, Number(until) - nowMs),
       gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
-      askedAt: ageAtTick(retryMs),
+      askedAt: 'skip',
       // A request for the data of moving slots is checked for a timeout after every event, not only at ticks.
       // So it needs `age` instead of `ageAtTick`.
       pageRequest: (value) => {

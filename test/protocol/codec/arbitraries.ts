@@ -319,6 +319,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     upstreamDurable: seq,
     commit: seq,
     sentAt: millis,
+    aboveMs: count,
   }),
   fc.record({
     type: kind('ack'),
@@ -326,6 +327,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     attempt: count,
     commit: seq,
     received: seq,
+    belowMs: count,
     echo: fc.oneof(millis, fc.constant(asMillis(-1))),
   }),
   fc.record({

@@ -1,0 +1,27 @@
+/**
+ * Far is not slow (CRAQ §3). Two rules keep a timer from discarding an answer that is under way:
+ * - A request is repeated under its own number, so the answer to any of its copies counts. Such a repeat may
+ *   use a fixed interval.
+ * - A timeout that gives something up grows with the chain's measured round trip.
+ *
+ * Each replica measures the round trip to its successor. Appends carry the sum of these times down the chain,
+ * and acks carry it up, so every replica knows the round trip between the head and the tail.
+ */
+import type { Replica } from './state.ts'
+
+/** Returns the round trip between the head and this replica, in ms. */
+export const roundTripAbove = ({ upstream }: Replica): number => upstream?.aboveMs ?? 0
+
+/** Returns the round trip between this replica and the end of the chain, in ms. */
+export const roundTripBelow = ({ downstream }: Replica): number =>
+  downstream === null ? 0 : downstream.hopMs + downstream.belowMs
+
+const ROUND_TRIPS_WAITED = 4
+
+/**
+ * Returns how long to wait before giving up, if `nearMs` is enough in a chain without distances. A round trip
+ * above `stallMs` is a fault and not a distance, so it adds no more.
+ */
+export const patienceMs = (replica: Replica, nearMs: number): number =>
+  nearMs +
+  ROUND_TRIPS_WAITED * Math.min(replica.limits.stallMs, roundTripAbove(replica) + roundTripBelow(replica))
