@@ -10,7 +10,9 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 const report = process.env['CATENARY_TEST_REPORT']
 
 const TIMED = [
-  ...['kills*', 'coordinator*', 'apache-zookeeper'].map((name) => `test/cluster/${name}.test.ts`),
+  ...['kills*', 'coordinator*', 'apache-zookeeper', 'member-faults'].map(
+    (name) => `test/cluster/${name}.test.ts`,
+  ),
   'test/load/run-load.test.ts',
 ]
 /** Tests that only compute. They read no real clock, so the machine's load cannot change their result. */
@@ -65,6 +67,7 @@ const LONGER = [
     'patroni',
     'curator',
     'kills-nats',
+    'member-faults',
     'greedy-clients',
     'lost-coordinators',
     'edges',

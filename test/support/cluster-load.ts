@@ -53,6 +53,8 @@ export class ClusterLoad {
   readonly acknowledged = new Map<string, { value: string; version: number }>()
   /** Errors of operations; none is expected unless the test says so. */
   readonly errors: StoreError[] = []
+  /** When each write was acknowledged, by `performance.now()`. */
+  readonly writtenAtMs: number[] = []
   readonly #test: TestCluster
   readonly #counts = new Map<string, Count>()
   /**
@@ -111,6 +113,7 @@ export class ClusterLoad {
     figures.stallMs = Math.max(figures.stallMs, now - figures.lastAt)
     figures.lastAt = now
     figures.done++
+    if (kind === 'writes') this.writtenAtMs.push(now)
   }
 
   async #putOwn(client: Client): Promise<void> {

@@ -1,0 +1,83 @@
+/**
+ * Measures the failover of several stores in turns, on real processes with default settings, and prints the
+ * medians as Markdown. A store is the folder of a built checkout, `etcd` or `zookeeper`. Each measurement
+ * starts its store anew. `--only` is a regular expression that selects rows by their names.
+ *
+ *     node dist/test/bench/failover/main.js --rounds 3 --only '^killed,' . ../before etcd zookeeper
+ */
+import { parseArgs } from 'node:util'
+import { mdTable } from '../../../compare/report/markdown.ts'
+import { spreadOf, spreadText } from '../../../compare/statistics.ts'
+import { etcd } from '../../../compare/systems/etcd.ts'
+import { zookeeper } from '../../../compare/systems/zookeeper.ts'
+import { type Figures, measure } from './measure.ts'
+import { buildIn, type Failure, peer, type Store } from './stores.ts'
+
+/** A JVM that has just started writes so slowly that it would look like a failure. */
+const PEERS = [
+  { system: etcd, warmUpMs: 2500 },
+  { system: zookeeper, warmUpMs: 8000 },
+]
+
+const FAILURES: readonly Failure[] = [false, true].flatMap((hasCache) =>
+  (['killed', 'frozen', "killed with the coordinators' leader"] as const).flatMap((how) =>
+    (['head', 'middle', 'tail'] as const).map((position) => ({ how, position, hasCache })),
+  ),
+)
+
+const nameOf = ({ how, position, hasCache }: Failure) =>
+  `${how}, ${position}, ${hasCache ? 'caching client' : 'no cache'}`
+
+const msText = (ms: number) => (Number.isFinite(ms) ? Math.round(ms).toLocaleString('en') : 'never')
+
+async function storeOf(name: string): Promise<Store> {
+  const found = PEERS.find(({ system }) => system.id === name)
+  if (found === undefined) return buildIn(name)
+  const missing = await found.system.missing()
+  if (missing !== null) throw new Error(missing)
+  return peer(found.system, found.warmUpMs)
+}
+
+const { values, positionals } = parseArgs({
+  options: { rounds: { type: 'string', default: '3' }, only: { type: 'string', default: '' } },
+  allowPositionals: true,
+})
+const rounds = Number(values.rounds)
+if (!Number.isInteger(rounds) || rounds < 1) throw new RangeError('--rounds must be a whole number from 1')
+const stores = await Promise.all((positionals.length > 0 ? positionals : ['.']).map(storeOf))
+const rows = FAILURES.filter((failure) => new RegExp(values.only).test(nameOf(failure))).map((failure) => ({
+  failure,
+  cells: stores.map((store) => ({ store, runs: [] as Figures[] })),
+}))
+if (rows.length === 0) throw new RangeError(`--only matches none of:\n${FAILURES.map(nameOf).join('\n')}`)
+
+for (let round = 0; round < rounds; round++) {
+  for (const { failure, cells } of rows) {
+    for (const { store, runs } of cells.filter(({ store }) => store.has(failure))) {
+      const figures = await measure(store, failure)
+      runs.push(figures)
+      const { withoutWriteMs, slowestReadMs } = figures
+      const read = slowestReadMs === null ? '' : `, slowest read ${msText(slowestReadMs)} ms`
+      console.error(`${nameOf(failure)}: ${store.title}: no write for ${msText(withoutWriteMs)} ms${read}`)
+    }
+  }
+}
+
+function tableOf(title: string, figure: keyof Figures): string {
+  const cellOf = (runs: readonly Figures[]) => {
+    const spread = spreadOf(runs.flatMap((run) => run[figure] ?? []))
+    return spread === null ? '' : spreadText(spread, msText)
+  }
+  return mdTable(
+    [title, ...stores.map((store) => store.title)],
+    rows.map(({ failure, cells }) => [nameOf(failure), ...cells.map(({ runs }) => cellOf(runs))]),
+  )
+}
+
+console.log(
+  [
+    tableOf('Time without a write, ms', 'withoutWriteMs'),
+    tableOf('Slowest read of a clean key, ms', 'slowestReadMs'),
+    `Medians and ranges of ${rounds} rounds. For etcd and ZooKeeper, the head is the leader and the middle a follower.`,
+  ].join('\n\n'),
+)

@@ -1,0 +1,118 @@
+/** The stores whose failover is measured: builds of Catenary, and the peers of `catenary compare`. */
+import { resolve } from 'node:path'
+import { openTarget } from '../../../compare/load/open-target.ts'
+import type { WireOperation } from '../../../compare/load/target.ts'
+import type { System } from '../../../compare/system.ts'
+
+export interface Failure {
+  /** A killed process closes its connections. A frozen one stays silent, like a machine that has vanished. */
+  readonly how: 'killed' | 'frozen' | "killed with the coordinators' leader"
+  readonly position: 'head' | 'middle' | 'tail'
+  /** Whether a client with a cache reads all keys, too. */
+  readonly hasCache: boolean
+}
+
+export interface Store {
+  readonly title: string
+  /** How long the load runs before the failure. */
+  readonly warmUpMs: number
+  /** Whether the store has something like this failure. */
+  has(failure: Failure): boolean
+  start(directory: string, failure: Failure): Promise<RunningStore>
+}
+
+export interface RunningStore {
+  /** Reads linearizably, and never from a cache. */
+  read(key: string): Promise<unknown>
+  /** Reads with the client that has a cache. Absent if there is none. */
+  readCached?(key: string): Promise<unknown>
+  /** False if the time of a read says more about our driver than about the store. */
+  readonly hasReadTimes: boolean
+  create(key: string): Promise<unknown>
+  write(key: string): Promise<unknown>
+  /** Finds the processes that fail. */
+  victims(): Promise<number[]>
+  stop(): Promise<void>
+}
+
+const VALUE = new Uint8Array(100)
+const POSITIONS = ['head', 'middle', 'tail']
+
+/** A chain of three and an idle spare, with three coordinators. Each build uses its own client. */
+export function buildIn(folder: string): Store {
+  const built = (path: string) => resolve(folder, 'dist', path)
+  return {
+    title: folder,
+    warmUpMs: 2500,
+    has: () => true,
+    async start(directory, { how, position, hasCache }) {
+      const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
+      const local: typeof import('../../../sim/local-cluster/local-cluster.ts') = await import(
+        built('sim/local-cluster/local-cluster.js')
+      )
+      const cluster = await local.startLocalCluster({ directory, entry: built('cli/main.js'), servers: 4 })
+      const servers = cluster.clientServers
+      const client = await connect({ servers })
+      const caching = hasCache ? await connect({ servers, cache: true }) : null
+      const write = (key: string) => client.put(key, VALUE)
+      return {
+        read: (key) => client.get(key),
+        ...(caching !== null && { readCached: (key: string) => caching.get(key) }),
+        hasReadTimes: true,
+        create: write,
+        write,
+        async victims() {
+          const member = (await cluster.chain())?.members[POSITIONS.indexOf(position)]
+          const names: (string | null)[] = [member?.server ?? null]
+          if (how === "killed with the coordinators' leader") names.push(await cluster.leader())
+          return names.map((name) => {
+            const pid = name === null ? null : cluster.process(name).pid
+            if (pid === null) throw new Error(`the cluster is not whole; logs are in ${cluster.logDirectory}`)
+            return pid
+          })
+        },
+        async stop() {
+          await Promise.all([client.close(), caching?.close()])
+          await cluster.kill()
+        },
+      }
+    },
+  }
+}
+
+/** Three members of a quorum store. Its leader stands for the head, and a follower for the middle. */
+export function peer(system: System, warmUpMs: number): Store {
+  return {
+    title: system.title,
+    warmUpMs,
+    has: ({ how, position, hasCache }) =>
+      how !== "killed with the coordinators' leader" && position !== 'tail' && !hasCache,
+    async start(directory, { how, position }) {
+      const running = await system.start({ directory, durability: 'durable', replicas: 3 })
+      const variant = running.variants.find(({ level }) => level === 'linearizable')
+      if (variant === undefined) throw new Error(`${system.title} has no linearizable reads`)
+      const target = await openTarget(variant.target, { retries: true })
+      const submit = (operation: WireOperation) =>
+        new Promise<void>((done, fail) =>
+          target.submit(operation, (error) => (error === null ? done() : fail(new Error(error)))),
+        )
+      return {
+        read: (key) => submit({ type: 'read', key }),
+        // The peers' drivers keep sending to a frozen member, and wait there for their own timeout.
+        hasReadTimes: how !== 'frozen',
+        create: (key) => submit({ type: 'insert', key, value: VALUE }),
+        write: (key) => submit({ type: 'update', key, value: VALUE }),
+        async victims() {
+          const wanted = position === 'head' ? 'leader' : 'follower'
+          const found = (await running.processes()).find(({ part }) => part === wanted)
+          if (found === undefined) throw new Error(`${system.title} has no ${wanted}`)
+          return [found.pid]
+        },
+        async stop() {
+          await target.close()
+          await running.stop()
+        },
+      }
+    },
+  }
+}

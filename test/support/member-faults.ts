@@ -1,0 +1,85 @@
+/** Makes data servers of a local cluster slow, hangs their disks and cuts their links. It needs no root. */
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
+import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
+
+/** A delay that lasts until `heal`: the disk hangs, or the link is cut. */
+export const FOR_EVER_MS = 1e9
+
+interface Delays {
+  syncMs: number
+  /** The one-way delay of the messages to each port. */
+  readonly linkMs: Record<number, number>
+}
+
+/** A server notices a new delay within 50 ms. */
+export class MemberFaults {
+  readonly #directory = mkdtempSync(join(tmpdir(), 'catenary-faults-'))
+  readonly #file = join(this.#directory, 'delays.json')
+  /** The environment with which the cluster must be started. */
+  readonly env = {
+    NODE_OPTIONS: `--import ${new URL('slow-server.mjs', import.meta.url)}`,
+    MEMBER_FAULTS: this.#file,
+  }
+  #delays: Record<string, Delays> = {}
+  readonly #stopped = new Set<LocalProcess>()
+  #timer: NodeJS.Timeout | undefined
+
+  constructor() {
+    this.#publish()
+  }
+
+  slowSyncs(server: string, ms: number): void {
+    this.#delaysOf(server).syncMs = ms
+    this.#publish()
+  }
+
+  /** Delays the messages between one server and these others, in both directions. */
+  slowLinks(cluster: LocalCluster, server: string, others: readonly string[], ms: number): void {
+    for (const other of others) {
+      this.#delaysOf(server).linkMs[cluster.port(other)] = ms
+      this.#delaysOf(other).linkMs[cluster.port(server)] = ms
+    }
+    this.#publish()
+  }
+
+  freeze(process: LocalProcess): void {
+    this.#stopped.add(process)
+    process.signal('SIGSTOP')
+  }
+
+  /** Lets one process run only for `runMs` of every `everyMs`. */
+  throttle(process: LocalProcess, times: { readonly runMs: number; readonly everyMs: number }): void {
+    this.freeze(process)
+    this.#timer = setTimeout(() => {
+      process.signal('SIGCONT')
+      this.#timer = setTimeout(() => this.throttle(process, times), times.runMs)
+    }, times.everyMs - times.runMs)
+  }
+
+  heal(): void {
+    clearTimeout(this.#timer)
+    for (const process of this.#stopped) process.signal('SIGCONT')
+    this.#stopped.clear()
+    this.#delays = {}
+    this.#publish()
+  }
+
+  /** Call it after the cluster has stopped. */
+  close(): void {
+    clearTimeout(this.#timer)
+    rmSync(this.#directory, { recursive: true, force: true })
+  }
+
+  #delaysOf(server: string): Delays {
+    this.#delays[server] ??= { syncMs: 0, linkMs: {} }
+    return this.#delays[server]
+  }
+
+  #publish(): void {
+    writeFileSync(`${this.#file}.new`, JSON.stringify(this.#delays))
+    renameSync(`${this.#file}.new`, this.#file)
+  }
+}
