@@ -14,14 +14,14 @@ import {
   type ServerId,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
+import { SleepWatch } from '../protocol/sleep-watch.ts'
 import { slotOf } from '../protocol/slots.ts'
 import type { EventLoop, Timer } from '../protocol/timers.ts'
 import type { Address, Refusal, Transport, TransportEvents } from '../protocol/transport.ts'
 import { cachedAnswer } from './core/delegated-reads.ts'
 import type { ClientOutbox, Operation, OperationResult } from './core/events.ts'
 import type { ClientState } from './core/state.ts'
-import { step } from './core/step.ts'
-import { SleepWatch } from './sleep-watch.ts'
+import { readClock, step } from './core/step.ts'
 
 /** The callbacks of one operation. Exactly one of them is called, once. */
 export interface Waiter {
@@ -76,7 +76,8 @@ export class Engine implements ClientOutbox {
   constructor(options: { state: ClientState; bootstrap: ReadonlyMap<string, Address>; loop: EventLoop }) {
     this.loop = options.loop
     this.#state = options.state
-    this.#sleep = options.state.cache === null ? null : new SleepWatch(options.loop)
+    const clocks = { monotonicMs: () => this.loop.timers.nowMs(), wallMs: () => this.loop.wallMs() }
+    this.#sleep = options.state.cache === null ? null : new SleepWatch(clocks)
     this.#bootstrap = options.bootstrap
   }
 
@@ -112,14 +113,11 @@ export class Engine implements ClientOutbox {
     })
   }
 
-  /**
-   * Returns the monotonic time. If the machine was suspended since the last call, this first sends a `slept`
-   * event to the client's state machine, which then empties its read cache.
-   */
+  /** Returns the monotonic time. Only a client with a cache has to notice suspensions of its machine. */
   #now(): Millis {
-    const nowMs = asMillis(this.loop.timers.nowMs())
-    if (this.#sleep?.hasSlept(nowMs)) step(this.#state, { type: 'slept', nowMs }, this)
-    return nowMs
+    return this.#sleep === null
+      ? asMillis(this.loop.timers.nowMs())
+      : readClock(this.#state, this.#sleep, this)
   }
 
   /** The id of the cluster that this client uses, or null while it is not known yet. */

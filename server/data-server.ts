@@ -154,8 +154,8 @@ export class DataServer implements ServerContext {
     this.outgoing.carrier.setAddress(server, { host, port })
   }
 
-  renewLease(untilMs: number): void {
-    this.replicas.renewLease(asMillis(untilMs))
+  renewLease(untilMs: number, sentAtMs = Number.POSITIVE_INFINITY): void {
+    this.replicas.renewLease(asMillis(untilMs), sentAtMs)
   }
 
   dropLease(how?: 'stays admitted'): void {

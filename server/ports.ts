@@ -8,6 +8,7 @@ import type { ServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterOptions } from '../protocol/cluster.ts'
 import type { ChainItem } from '../protocol/codec/chain-codec.ts'
 import type { ChainId, Epoch, Position, ServerId } from '../protocol/ids.ts'
+import type { SleepWatch } from '../protocol/sleep-watch.ts'
 import type { Timers } from '../protocol/timers.ts'
 import type { Address } from '../protocol/transport.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -16,8 +17,8 @@ import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
 import type { DurableStore } from './storage/durable-store.ts'
 
 export interface DataServerPorts {
-  /** A monotonic clock in milliseconds, for leases, and the wall-clock time at the last call of `nowMs`. */
-  readonly clock: { nowMs(): number; readonly wallMs: number }
+  /** The monotonic clock for leases, the wall clock, and the time of the machine's last suspension. */
+  readonly clock: Pick<SleepWatch, 'nowMs' | 'wallMs' | 'wokeAtMs'>
   /** A clock for measuring how long the clients' requests take. It is read very often. Default: `clock`. */
   readonly stopwatchMs?: () => number
   readonly timers: Timers

@@ -10,6 +10,7 @@ import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { STRONG_READ } from '../../protocol/commands.ts'
 import type { ChainId, Key, Millis } from '../../protocol/ids.ts'
+import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
 import { DRIFT_BOUND } from '../../protocol/timers.ts'
 import type { ClientOutbox, Operation, OperationResult } from './events.ts'
 import type { CachedRead, DelegationTime } from './read-cache.ts'
@@ -138,7 +139,7 @@ function prolong(
   const { delegations, nowMs, sleptAtMs } = state
   if (result.type !== 'values' || result.delegation === undefined) return null
   const { ms, recalls } = result.delegation
-  const untilMs = sentAtMs + ms * (1 - DRIFT_BOUND)
+  const untilMs = sentAtMs + ms * (1 - DRIFT_BOUND) - UNNOTICED_SLEEP_MS
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
   const known = delegations.get(nameOf(server, chain))
   // Rule: lost-recall-forgotten

@@ -13,7 +13,9 @@ import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import type { ChainId } from '../../protocol/ids.ts'
+import { asMillis, type Millis } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import type { SleepWatch } from '../../protocol/sleep-watch.ts'
 import { answerAlone, keepDelegated, onRecall, onRefreshed, returnAll } from './delegated-reads.ts'
 import { describe } from './describe.ts'
 import type { ClientEvent, ClientOutbox, Operation, OperationResult } from './events.ts'
@@ -398,4 +400,12 @@ function onClose(state: ClientState, out: ClientOutbox): void {
   }
   state.calls.clear()
   state.waiting.clear()
+}
+
+/** Returns the monotonic time. If the machine was suspended, this first empties the read cache. */
+export function readClock(state: ClientState, clock: SleepWatch, out: ClientOutbox): Millis {
+  const nowMs = asMillis(clock.nowMs())
+  // Rule: cache-survives-suspension
+  if (clock.wokeAtMs > state.sleptAtMs) step(state, { type: 'slept', nowMs }, out)
+  return nowMs
 }

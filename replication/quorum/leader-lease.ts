@@ -11,6 +11,7 @@ import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import { type Raft, reachedByQuorum } from '../../coordinator/raft/state.ts'
 import type { Millis } from '../../protocol/ids.ts'
+import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
 import { DRIFT_BOUND, ELECTION_MIN_MS } from './limits.ts'
 
 /**
@@ -24,6 +25,8 @@ export class LeaderLease {
   #rounds: { readonly round: number; readonly atMs: number }[] = []
   #term = -1
   #confirmed = 0
+  /** When the last suspension of the machine was noticed. Rounds that began until then give no lease. */
+  wokeAtMs = Number.NEGATIVE_INFINITY
 
   /** Called after each step of the core. `nowMs` was read before any message of that step was sent. */
   observe(raft: Raft, nowMs: Millis): void {
@@ -58,7 +61,8 @@ export class LeaderLease {
   /** Time on this process's clock until which no other leader can have committed anything. */
   endsAtMs(raft: Raft): number {
     const confirmedAtMs = this.confirmedAtMs(raft)
-    return confirmedAtMs === null ? 0 : confirmedAtMs + ELECTION_MIN_MS * (1 - DRIFT_BOUND)
+    if (confirmedAtMs === null || confirmedAtMs <= this.wokeAtMs) return 0
+    return confirmedAtMs + ELECTION_MIN_MS * (1 - DRIFT_BOUND) - UNNOTICED_SLEEP_MS
   }
 }
 

@@ -251,6 +251,10 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     }
   }
 
+  onWoke(atMs: Millis): void {
+    this.#lease.wokeAtMs = atMs
+  }
+
   #stepped(run: (raftHost: RaftHost) => void): void {
     const raftHost = this.#raftHost
     if (raftHost === null || this.#failed) return

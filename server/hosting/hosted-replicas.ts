@@ -3,6 +3,7 @@ import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
+import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
 import type { HostedReplicaStatus } from '../../protocol/status.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -33,6 +34,8 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   /** The time that was left on the lease at its last renewal. It is negative if the lease had expired. */
   #leaseMarginMs = 0
   #leaseExpiries = 0
+  /** When the last suspension of the machine was noticed. */
+  #wokeAtMs = Number.NEGATIVE_INFINITY
   /** False from the loss of the session until the next incarnation begins. */
   #alive = true
 
@@ -169,7 +172,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
    * enough to answer those reads, even if the process is paused before it does so.
    */
   tellTime(): Millis {
-    const nowMs = asMillis(this.#clock.nowMs())
+    const nowMs = this.#readClock()
     const wallMs = asMillis(this.#clock.wallMs)
     for (const hosted of this.values()) hosted.setClock(nowMs, wallMs)
     return nowMs
@@ -181,8 +184,20 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
    */
   atPresentTime(chain: ChainId): ReplicaHost | undefined {
     const hosted = this.get(chain)
-    hosted?.setClock(asMillis(this.#clock.nowMs()), asMillis(this.#clock.wallMs))
+    hosted?.setClock(this.#readClock(), asMillis(this.#clock.wallMs))
     return hosted
+  }
+
+  /** Returns the time. If the machine was suspended, every lease ends before a replica learns that time. */
+  #readClock(): Millis {
+    const nowMs = asMillis(this.#clock.nowMs())
+    const { wokeAtMs } = this.#clock
+    if (wokeAtMs === this.#wokeAtMs) return nowMs
+    this.#wokeAtMs = wokeAtMs
+    // Rule: lease-survives-suspension
+    this.dropLease('stays admitted')
+    for (const hosted of this.values()) hosted.onWoke?.(asMillis(wokeAtMs))
+    return nowMs
   }
 
   /** Gives an event to the replica of a chain, if there is one here. */
@@ -210,9 +225,13 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   // Lease and session.
 
-  renewLease(untilMs: Millis): void {
+  renewLease(grantedUntilMs: Millis, sentAtMs: number): void {
+    const nowMs = this.#readClock()
+    // Rule: renewal-survives-suspension
+    const isVoid = sentAtMs <= this.#wokeAtMs
+    const untilMs = asMillis(isVoid ? 0 : Math.max(0, grantedUntilMs - UNNOTICED_SLEEP_MS))
     if (this.#lease > 0) {
-      this.#leaseMarginMs = this.#lease - this.#clock.nowMs()
+      this.#leaseMarginMs = this.#lease - nowMs
       if (this.#leaseMarginMs < 0) this.#leaseExpiries++
     }
     this.#lease = untilMs

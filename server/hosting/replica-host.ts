@@ -97,6 +97,11 @@ export interface ReplicaHost {
   restore(records: readonly LogRecord[]): void
   /** Sets the replica's clocks. This has no other effect. */
   setClock(nowMs: Millis, wallMs: Millis): void
+  /**
+   * Called when the machine was suspended before `atMs`. A protocol with leases of its own must end those
+   * that it asked for until then.
+   */
+  onWoke?(atMs: Millis): void
   step(event: HostEvent): void
   /** Handles a message from a server of this cluster, which need not be a member of this chain. */
   receive(from: ServerId, message: ReplicaMessage): void

@@ -26,9 +26,9 @@ export interface MembershipServer {
   readonly isDelegating?: boolean
   /**
    * Extends the server's lease to this time on its `clock`. Until then, the server may assume that it has not
-   * been removed from its chains.
+   * been removed from its chains. The renewal gives no lease if the machine was suspended after `sentAtMs`.
    */
-  renewLease(untilMs: number): void
+  renewLease(untilMs: number, sentAtMs: number): void
   /**
    * Ends the lease. The server stays a member of its chains. That is safe, because other members reject its
    * messages if its epoch is outdated (ARCHITECTURE §6). It reports itself as not ready, unless `how` is

@@ -366,7 +366,7 @@ export class Membership {
     this.#followTimeout(incarnation)
     const { timeoutMs: grantedMs, lastZxid } = incarnation.client.session
     const untilMs = incarnation.lease.renewed({ sentAtMs, grantedMs, lastZxid })
-    if (untilMs !== null) return this.#server.renewLease(untilMs)
+    if (untilMs !== null) return this.#server.renewLease(untilMs, sentAtMs)
     if (!incarnation.complained)
       this.#logger.error(
         'this ensemble is Apache ZooKeeper, and this server was not told its tick: it takes no lease, so its strong reads travel the chain. Start it with --coordinator-tick <tickTime>',

@@ -5,6 +5,7 @@ import type { Logger } from 'pino'
 import { endWithBug } from '../../client/node-bug.ts'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asServerId } from '../../protocol/ids.ts'
+import { SleepWatch } from '../../protocol/sleep-watch.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { closedLines } from '../../runtime/closed-lines.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
@@ -23,7 +24,6 @@ import type { DataServerPorts, StoredRecord, WalEvents } from '../ports.ts'
 import { recordWriter, storedRecords } from '../storage/chain-records.ts'
 import { isStoreWriting } from '../storage/lmdb/writer-thread.ts'
 import { openLmdbStore } from '../storage/lmdb-store.ts'
-import { LeaseClock } from './clock.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
   readonly data: DataDirectory
@@ -84,7 +84,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
   let wal: Wal | null = null
   const chainsPath = join(options.data.path, 'chains')
   return {
-    clock: new LeaseClock(),
+    clock: new SleepWatch({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     stopwatchMs: () => performance.now(),
     timers: nodeTimers,
     logger: options.logger,

@@ -6,6 +6,7 @@ import { RAFT_RULES } from './raft-rules.ts'
 import { REDIS_RULES } from './redis-rules.ts'
 import { SESSION_RULES } from './session-rules.ts'
 import { SLOT_RULES } from './slot-rules.ts'
+import { SUSPENSION_RULES } from './suspension-rules.ts'
 import { ZNODE_RULES } from './znode-rules.ts'
 
 /** Every rule that can be disabled, by name. */
@@ -17,6 +18,7 @@ export const BROKEN_RULES = {
   ...EXPIRY_RULES,
   ...REDIS_RULES,
   ...SESSION_RULES,
+  ...SUSPENSION_RULES,
   ...RAFT_RULES,
   ...ZNODE_RULES,
 }

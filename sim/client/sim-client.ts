@@ -1,12 +1,13 @@
 import type { ClientOutbox, Operation, OperationResult } from '../../client/core/events.ts'
 import { CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../client/core/state.ts'
-import { step } from '../../client/core/step.ts'
+import { readClock, step } from '../../client/core/step.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import { type Batch, decodeBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientPayloads } from '../../protocol/codec/client-codec.ts'
 import type { StoreError } from '../../protocol/errors.ts'
 import { asMillis, asRequestId, type ChainId, type Key, type RequestId } from '../../protocol/ids.ts'
+import type { SleepWatch } from '../../protocol/sleep-watch.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { Network } from '../kernel/network.ts'
@@ -61,6 +62,7 @@ export class SimClient implements ClientOutbox {
   readonly #options: SimClientOptions
   readonly #losses: Rng
   #state: ClientState | null = null
+  #clock: SleepWatch | null = null
   #transport: SimTransport | null = null
   #waiters = new Map<RequestId, Waiter>()
   #batches = new Map<string, ClientMessage[]>()
@@ -85,6 +87,7 @@ export class SimClient implements ClientOutbox {
     const { sessionWindowMax = CLIENT_LIMITS.sessionWindowMax } = this.#options
     process.start(() => {
       process.onCrash(() => this.#ended())
+      this.#clock = caches ? process.newClock() : null
       this.#state = createClientState({
         bootstrap: servers,
         rng: process.rng.fork(`core ${process.incarnation}`),
@@ -168,7 +171,8 @@ export class SimClient implements ClientOutbox {
   }
 
   #now() {
-    return asMillis(this.process.nowMs())
+    if (this.#state === null || this.#clock === null) return asMillis(this.process.nowMs())
+    return readClock(this.#state, this.#clock, this)
   }
 
   #onPayload(from: string, payload: unknown): void {

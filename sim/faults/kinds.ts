@@ -2,15 +2,23 @@
 export const FAULT_KINDS = {
   crash: 'a process dies and starts again a while later',
   'crash-pair': 'two processes die at nearly the same time',
+  'crash-with-leader': "a member of a chain dies together with the coordinators' leader",
+  vanish: 'a machine disappears for a while: its connections are not reset, and new ones get no answer',
   'power-cut': 'everything dies at once; what was not synced is gone',
   pause: 'a process stops for 10 to 500 ms while its clock runs on',
   'long-pause': 'a process stops for longer than its session lasts',
+  suspend: 'a machine is suspended for 20 ms to 8 s: its monotonic clock stops, and its wall clock runs on',
   partition: 'the network falls apart, both ways: halves, one alone, or a bridge',
   'one-way': 'what one process sends does not arrive; what it is sent does',
+  'server-cut': 'a data server loses its links to one other server or to all, in one direction or in both',
   'link-break': 'all connections of a pair break; new ones can be made at once',
   'slow-link': 'one direction of a link takes many times as long',
-  'slow-process': 'a process needs long for everything that it does (gray failure)',
+  distance: 'the round trips of a data server to the others take 20 to 400 ms longer',
+  'slow-process': 'a process needs much CPU time for everything that it does, as if it were overloaded',
+  throttle: 'a process runs for only a small part of the time, such as 10 ms of every 200',
   'slow-disk': 'a disk takes many times as long',
+  'slow-sync': 'each sync of a disk takes 20 to 500 ms longer',
+  'hung-disk': 'the syncs of a disk neither end nor fail',
   'full-disk': 'there is no room on a disk, until it is freed and its process restarted',
   'bit-rot': 'a log does not hold what was written; its process refuses it, and an operator empties the disk',
   'clock-rate': 'a clock runs faster or slower, within driftBound of all others',
@@ -35,6 +43,7 @@ export const FAULT_KINDS = {
   'client-crash': 'a client dies with its requests on the way, and a new one begins',
   'client-burst': 'a client sends many requests at once',
   'client-pause': 'a client stops for 50 ms to 4 s while its clock runs on; only where clients cache reads',
+  'client-suspend': 'the machine of a client is suspended for 20 ms to 8 s; only where clients cache reads',
   'client-clock':
     'the clock of a client runs faster or slower, within driftBound; only where clients cache reads',
   'drift-beyond':
@@ -52,7 +61,7 @@ export type FaultKind = keyof typeof FAULT_KINDS
 export const BEYOND_PROMISES: readonly FaultKind[] = ['drift-beyond', 'override']
 
 /** Kinds that matter only to clients that cache reads. They are drawn only in runs with such clients. */
-export const FAULTS_OF_CACHES: readonly FaultKind[] = ['client-pause', 'client-clock']
+export const FAULTS_OF_CACHES: readonly FaultKind[] = ['client-pause', 'client-suspend', 'client-clock']
 
 /**
  * Kinds of faults that change the members of a chain, or lose a member's disk. The quorum protocol has fixed

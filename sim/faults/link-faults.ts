@@ -8,6 +8,7 @@ export class LinkFaults {
   readonly #network: Network
   readonly #cuts = new Map<string, number>()
   readonly #slow = new Map<string, number>()
+  readonly #extraUs = new Map<string, number>()
 
   constructor(network: Network) {
     this.#network = network
@@ -48,10 +49,20 @@ export class LinkFaults {
     }
   }
 
+  /** Adds a time to the latency from the first process of each pair to the second. It may be negative. */
+  delay(pairs: readonly (readonly [string, string])[], us: number): void {
+    for (const [a, b] of pairs) {
+      const extraUs = (this.#extraUs.get(`${a}>${b}`) ?? 0) + us
+      this.#extraUs.set(`${a}>${b}`, extraUs)
+      this.#network.delay(a, b, extraUs)
+    }
+  }
+
   /** Ends all cuts and delays. */
   end(): void {
     this.#cuts.clear()
     this.#slow.clear()
+    this.#extraUs.clear()
     this.#network.healAll()
   }
 }

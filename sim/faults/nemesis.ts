@@ -49,7 +49,11 @@ export class Nemesis {
   readonly #downUntilUs = new Map<string, number>()
   readonly #paused = new Map<string, number>()
   readonly #slow = new Map<string, number>()
+  readonly #suspended = new Map<string, number>()
+  readonly #throttled = new Map<string, number>()
   readonly #slowDisks = new Map<string, number>()
+  readonly #slowSyncs = new Map<string, number>()
+  readonly #hung = new Map<string, number>()
   readonly #full = new Map<string, number>()
   readonly #drained = new Map<string, number>()
   readonly #scaled = new Map<string, number>()
@@ -118,9 +122,13 @@ export class Nemesis {
       if (disk !== null) {
         disk.full = false
         disk.slowness = 1
+        disk.extraUs = 0
+        disk.release()
       }
       if (this.#slow.has(name)) process?.slowDown(0)
       if (beyond) process?.setClockRate(1)
+      process?.unthrottle()
+      process?.wake()
       process?.resume()
       if (this.#full.has(name)) process?.crash('restart by the operator')
       if (process?.alive === false && !this.#rotten.has(name)) this.#cluster.start(name)
@@ -176,6 +184,8 @@ export class Nemesis {
         return this.#partition(fault.shape, fault.forMs)
       case 'one-way':
         return this.#oneWay(fault)
+      case 'server-cut':
+        return this.#serverCut(fault)
       case 'link-break':
       case 'slow-link':
         return this.#oneLink(fault)
@@ -246,6 +256,17 @@ export class Nemesis {
       case 'pause':
         process.pause()
         return this.#hold(this.#paused, name, fault.forMs, () => process.resume())
+      case 'suspend':
+        process.suspend()
+        return this.#hold(this.#suspended, name, fault.forMs, () => process.wake())
+      case 'throttle':
+        process.throttle(fault.runMs, fault.everyMs)
+        return this.#hold(this.#throttled, name, fault.forMs, () => process.unthrottle())
+      case 'vanish':
+        this.#partition({ type: 'alone', target: { role: 'process', name }, clientsToo: true }, fault.forMs)
+        return this.#crash(name, fault.forMs)
+      case 'distance':
+        return this.#distance(name, fault)
       case 'ambush':
         return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
       case 'slow-process':
@@ -253,6 +274,11 @@ export class Nemesis {
         return this.#hold(this.#slow, name, fault.forMs, () => process.slowDown(0))
       case 'slow-disk':
         return this.#slowDisk(name, fault)
+      case 'slow-sync':
+        return this.#slowSync(name, fault)
+      case 'hung-disk':
+        this.#cluster.disk(name)?.hang()
+        return this.#hold(this.#hung, name, fault.forMs, () => this.#cluster.disk(name)?.release())
       case 'full-disk':
         return this.#fullDisk(name, fault)
       case 'bit-rot':
@@ -260,7 +286,8 @@ export class Nemesis {
       case 'clock-rate':
         return process.setClockRate(fault.rate)
       case 'wall-jump':
-        return process.skewWallClock(fault.ms)
+        // A wall clock that is set back during a suspension hides it, which leases do not survive.
+        return process.skewWallClock(this.#plan.kinds.includes('suspend') ? Math.abs(fault.ms) : fault.ms)
       case 'move-head': {
         const { chain, cutMs: forMs, crashes } = fault
         const target = { role: 'yielder', chain } as const
@@ -275,7 +302,7 @@ export class Nemesis {
         this.#cluster.drain(name)
         return this.#hold(this.#drained, name, fault.forMs, () => this.#cluster.undrain(name))
       default:
-        return // `one-way` affects links, not a process
+        return // `one-way` and `server-cut` affect links, not a process
     }
   }
 
@@ -409,6 +436,28 @@ export class Nemesis {
     this.#after(forMs, () => this.#links.restore(pairs))
   }
 
+  #serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
+    const name = this.#who(target)
+    if (name === null) return
+    const pairs = this.#serversBut(name)
+      .filter((other) => peer === undefined || other === this.#who(peer))
+      .flatMap((other) => bothWays(name, other))
+      .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
+    this.#links.cut(pairs)
+    this.#after(forMs, () => this.#links.restore(pairs))
+  }
+
+  #distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
+    const pairs = this.#serversBut(name).flatMap((other) => bothWays(name, other))
+    const oneWayUs = Math.round(extraMs * 500)
+    this.#links.delay(pairs, oneWayUs)
+    this.#after(forMs, () => this.#links.delay(pairs, -oneWayUs))
+  }
+
+  #serversBut(name: string): string[] {
+    return this.#cluster.view.servers.map((server) => server.name).filter((other) => other !== name)
+  }
+
   #oneLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' }>): void {
     const [a, b] =
       fault.type === 'link-break'
@@ -436,6 +485,15 @@ export class Nemesis {
     disk.slowness = factor
     this.#hold(this.#slowDisks, name, forMs, () => {
       disk.slowness = 1
+    })
+  }
+
+  #slowSync(name: string, { extraMs, forMs }: Extract<Fault, { type: 'slow-sync' }>): void {
+    const disk = this.#cluster.disk(name)
+    if (disk === null) return
+    disk.extraUs = extraMs * 1000
+    this.#hold(this.#slowSyncs, name, forMs, () => {
+      disk.extraUs = 0
     })
   }
 

@@ -59,12 +59,29 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(amount) }),
   v.object({ type: v.literal('power-cut'), downMs: amount, spreadMs: amount }),
   v.object({ type: v.literal('pause'), target, forMs: amount }),
+  v.object({ type: v.literal('suspend'), target, forMs: amount }),
+  // The process dies, and its machine answers nothing until the process restarts.
+  v.object({ type: v.literal('vanish'), target, forMs: amount }),
   v.object({ type: v.literal('partition'), shape, forMs: amount }),
   v.object({ type: v.literal('one-way'), target, mute: v.picklist(['out', 'in']), share, forMs: amount }),
+  // The target is cut off from the data server `peer`, or from all other data servers. `mute` names the
+  // direction, as the target sees it. Coordinators and clients still reach everybody.
+  v.object({
+    type: v.literal('server-cut'),
+    target,
+    peer: v.exactOptional(target),
+    mute: v.picklist(['out', 'in', 'both']),
+    forMs: amount,
+  }),
+  // The round trips between the target and the other data servers take `extraMs` longer.
+  v.object({ type: v.literal('distance'), target, extraMs: amount, forMs: amount }),
   v.object({ type: v.literal('link-break'), a: target, b: target }),
   v.object({ type: v.literal('slow-link'), from: target, to: target, factor: positive, forMs: amount }),
   v.object({ type: v.literal('slow-process'), target, costUs: amount, forMs: amount }),
   v.object({ type: v.literal('slow-disk'), target, factor: positive, forMs: amount }),
+  v.object({ type: v.literal('throttle'), target, runMs: positive, everyMs: positive, forMs: amount }),
+  v.object({ type: v.literal('slow-sync'), target, extraMs: amount, forMs: amount }),
+  v.object({ type: v.literal('hung-disk'), target, forMs: amount }),
   v.object({ type: v.literal('full-disk'), target, forMs: amount, downMs: amount }),
   v.object({ type: v.literal('bit-rot'), target, downMs: amount }),
   v.object({ type: v.literal('clock-rate'), target, rate: positive }),

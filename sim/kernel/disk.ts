@@ -35,6 +35,10 @@ export class SimDisk {
   keeps: 'all' | 'some' | 'none' = 'some'
   /** Every sync takes this many times as long. */
   slowness = 1
+  /** Every sync takes this much longer. */
+  extraUs = 0
+  /** What waits for the disk while it hangs, or null if it does not hang. */
+  #waiting: (() => void)[] | null = null
 
   constructor(process: SimProcess, model: DiskModel = SSD) {
     this.process = process
@@ -52,7 +56,34 @@ export class SimDisk {
     const [from, to] = this.model.fsyncUs
     const us = from + rng.fraction() * (to - from)
     const slowness = this.slowness * (rng.chance(this.model.slowShare) ? 1 + 49 * rng.fraction() : 1)
-    return Math.min(us * slowness, SYNC_US_MAX)
+    return Math.min(us * slowness + this.extraUs, SYNC_US_MAX)
+  }
+
+  /** Calls `done` when `count` syncs in a row have ended. It is called outside of the disk's process. */
+  afterSync(done: () => void, count = 1): void {
+    this.process.kernel.scheduler.after(count * this.fsyncUs(), () => {
+      if (this.#waiting === null) done()
+      else this.#waiting.push(done)
+    })
+  }
+
+  get isHung(): boolean {
+    return this.#waiting !== null
+  }
+
+  get isHealthy(): boolean {
+    return !this.full && !this.isHung && this.slowness === 1 && this.extraUs === 0
+  }
+
+  /** Makes the disk hang: no sync ends until `release`, and none fails. */
+  hang(): void {
+    this.#waiting ??= []
+  }
+
+  release(): void {
+    const waiting = this.#waiting ?? []
+    this.#waiting = null
+    for (const done of waiting) done()
   }
 }
 
@@ -117,7 +148,7 @@ export class SimLog<Record> extends ForgetfulLog<Record> {
     const { incarnation } = process
     const upTo = this.lastPosition
     const events = this.#events
-    process.kernel.scheduler.after(this.#disk.fsyncUs(), () => {
+    this.#disk.afterSync(() => {
       if (process.incarnation !== incarnation || !process.alive) return
       // The records are durable now, even if the process is paused and is notified only later.
       this.onSynced(upTo)

@@ -19,6 +19,7 @@ export class Network {
   readonly #acceptors = new Map<string, { process: SimProcess; accept: Acceptor }>()
   readonly #cuts = new Set<string>()
   readonly #slow = new Map<string, number>()
+  readonly #extraUs = new Map<string, number>()
   readonly #connections = new Set<Connection>()
   /** Number of messages that have arrived. */
   delivered = 0
@@ -84,12 +85,25 @@ export class Network {
       this.heal(a, b)
     }
     this.#slow.clear()
+    this.#extraUs.clear()
   }
 
   /** Makes messages from `a` to `b` take this many times as long. 1: as usual. */
   slow(a: string, b: string, factor: number): void {
     if (factor === 1) this.#slow.delete(`${a}>${b}`)
     else this.#slow.set(`${a}>${b}`, factor)
+  }
+
+  /** Makes messages from `a` to `b` take this much longer. 0: as usual. */
+  delay(a: string, b: string, extraUs: number): void {
+    if (extraUs === 0) this.#extraUs.delete(`${a}>${b}`)
+    else this.#extraUs.set(`${a}>${b}`, extraUs)
+  }
+
+  /** Whether messages between `a` and `b` arrive in both directions, and in the usual time. */
+  isHealthy(a: string, b: string): boolean {
+    const faults = [this.#cuts, this.#slow, this.#extraUs]
+    return faults.every((pairs) => !pairs.has(`${a}>${b}`) && !pairs.has(`${b}>${a}`))
   }
 
   /** Breaks every connection between the processes `a` and `b`. They can reconnect immediately. */
@@ -131,10 +145,11 @@ export class Network {
     const [from, to] = this.model.latencyUs
     let us = from + this.#rng.fraction() * (to - from)
     if (this.#rng.chance(this.model.slowShare)) us *= 1 + 9 * this.#rng.fraction()
-    if (this.#slow.size === 0) return us
+    const extraUs = this.#extraUs.size === 0 ? 0 : (this.#extraUs.get(`${a}>${b}`) ?? 0)
+    if (this.#slow.size === 0) return us + extraUs
     // Limit the latency of a slowed link. A message in flight keeps its arrival time when the link becomes
     // fast again, so one very slow message would block all later ones long after the fault.
-    return Math.max(us, Math.min(us * (this.#slow.get(`${a}>${b}`) ?? 1), SLOWEST_US))
+    return extraUs + Math.max(us, Math.min(us * (this.#slow.get(`${a}>${b}`) ?? 1), SLOWEST_US))
   }
 
   /** How long a cut or a silence must last before an end closes the link. */

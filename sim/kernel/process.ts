@@ -1,3 +1,4 @@
+import { SleepWatch } from '../../protocol/sleep-watch.ts'
 import type { Timer, Timers } from '../../protocol/timers.ts'
 import type { Rng } from './rng.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -9,6 +10,9 @@ const WALL_START_MS = 1_700_000_000_000
 const ITERATION_US = 20
 /** Limit on consecutive iterations at the same virtual time. Exceeding it indicates an endless loop. */
 const ITERATIONS_MAX = 1000
+
+/** What can stop a process: a signal, or a suspension of its machine. */
+type StopReason = 'pause' | 'suspend'
 
 /** The parts that all processes of one simulation share. */
 export interface Kernel {
@@ -44,6 +48,14 @@ export class SimProcess {
   #alive = false
   #crashListeners: (() => void)[] = []
   #held: (() => void)[] | null = null
+  readonly #stoppedBy = new Set<StopReason>()
+  #throttle: { readonly runUs: number; readonly everyUs: number } | null = null
+  #cpuUs = 0
+  #suspendedAtUs: number | null = null
+  /** The length of all suspensions that have ended. */
+  #sleptUs = 0
+  /** The time of the monotonic clock at the last suspension, or null if this incarnation has had none. */
+  suspendedAtMs: number | null = null
   /** The process is paused or busy until this time. */
   #busyUntilUs = 0
   #cardBusyUntilUs = 0
@@ -82,6 +94,16 @@ export class SimProcess {
     return this.#costUs
   }
 
+  /** Whether the process runs, and at its full speed. */
+  get isHealthy(): boolean {
+    return this.#alive && this.#held === null && this.#costUs === 0 && this.#throttle === null
+  }
+
+  /** The CPU time that the process has used. Only `slowDown` and `occupy` make its work take any. */
+  cpuMs(): number {
+    return this.#cpuUs / 1000
+  }
+
   // Starting and crashing.
 
   /** Begins an incarnation. `main` builds the process from what the disks hold. */
@@ -102,6 +124,10 @@ export class SimProcess {
     this.note(why)
     this.#alive = false
     this.#held = null
+    this.#stoppedBy.clear()
+    this.wake()
+    this.suspendedAtMs = null
+    this.#throttle = null
     this.#iterationEnds = []
     this.#busyUntilUs = 0
     this.#cardBusyUntilUs = 0
@@ -115,23 +141,52 @@ export class SimProcess {
   }
 
   /** Stops the process. Events wait until `resume`; the clock runs on. */
-  pause(): void {
-    if (!this.#alive || this.#held !== null) return
-    this.note('pause')
-    this.#held = []
+  pause(reason: StopReason = 'pause'): void {
+    if (!this.#alive || this.#stoppedBy.has(reason)) return
+    this.note(reason)
+    this.#stoppedBy.add(reason)
+    this.#held ??= []
   }
 
-  resume(): void {
+  /** Ends one reason for a stop. The process continues if no other reason is left. */
+  resume(reason: StopReason = 'pause'): void {
     const held = this.#held
-    if (held === null) return
+    this.#stoppedBy.delete(reason)
+    if (held === null || this.#stoppedBy.size > 0) return
     this.note('resume')
     this.#held = null
     for (const run of held) this.run(run)
   }
 
+  /** Suspends the machine until `wake`. The process and its monotonic clock stop, but not its wall clock. */
+  suspend(): void {
+    if (!this.#alive || this.#suspendedAtUs !== null) return
+    this.#suspendedAtUs = this.kernel.scheduler.nowUs
+    this.suspendedAtMs = this.nowMs()
+    this.pause('suspend')
+  }
+
+  wake(): void {
+    if (this.#suspendedAtUs === null) return
+    // The clock gains a microsecond, so that observers can tell the times before and after the suspension.
+    this.#sleptUs += this.kernel.scheduler.nowUs - this.#suspendedAtUs - 1
+    this.#suspendedAtUs = null
+    this.resume('suspend')
+  }
+
   /**
-   * Makes the process slow (a gray failure): every event takes this much longer. 0 restores the normal speed.
+   * Lets the process run only in the first `runMs` of every `everyMs`, as a tight CPU quota does. It is then
+   * slow although it uses little CPU.
    */
+  throttle(runMs: number, everyMs: number): void {
+    if (this.#alive) this.#throttle = { runUs: runMs * 1000, everyUs: everyMs * 1000 }
+  }
+
+  unthrottle(): void {
+    this.#throttle = null
+  }
+
+  /** Overloads the process: every event takes this much more CPU time. 0 restores the normal speed. */
   slowDown(costUs: number): void {
     this.#costUs = costUs
     this.note('cost', () => `${costUs} us`)
@@ -142,6 +197,7 @@ export class SimProcess {
    * @returns the time at which this work begins.
    */
   occupy(us: number): number {
+    this.#cpuUs += us
     const fromUs = Math.max(this.#busyUntilUs, this.kernel.scheduler.nowUs)
     this.#busyUntilUs = fromUs + us
     return fromUs
@@ -169,14 +225,20 @@ export class SimProcess {
       return
     }
     const { nowUs } = this.kernel.scheduler
+    if (this.#throttle !== null) {
+      const { runUs, everyUs } = this.#throttle
+      const phaseUs = nowUs % everyUs
+      if (phaseUs >= runUs) this.#busyUntilUs = Math.max(this.#busyUntilUs, nowUs - phaseUs + everyUs)
+    }
     if (this.#costUs === 0 && this.#busyUntilUs <= nowUs) {
       this.#guarded(action)
       return
     }
     this.#busyUntilUs = Math.max(this.#busyUntilUs, nowUs) + this.#costUs
-    const { incarnation } = this
+    const { incarnation, costUs } = this
     this.kernel.scheduler.at(this.#busyUntilUs, () => {
       if (this.incarnation !== incarnation || !this.#alive) return
+      this.#cpuUs += costUs
       if (this.#held !== null) this.#held.push(action)
       else this.#guarded(action)
     })
@@ -238,18 +300,29 @@ export class SimProcess {
 
   // Time.
 
+  /** The true time for which the machine has not been suspended. */
+  get awakeUs(): number {
+    return (this.#suspendedAtUs ?? this.kernel.scheduler.nowUs) - this.#sleptUs
+  }
+
   /** Time in ms on the process's own monotonic clock. */
   nowMs(): number {
-    return (this.#clockUs + (this.kernel.scheduler.nowUs - this.#clockSinceUs) * this.#clockRate) / 1000
+    return (this.#clockUs + (this.awakeUs - this.#clockSinceUs) * this.#clockRate) / 1000
   }
 
   wallMs(): number {
-    return Math.floor(WALL_START_MS + this.#wallSkewMs + this.nowMs())
+    return this.unskewedWallMs() + this.#wallSkewMs
   }
 
   /** Returns the wall clock's time without any injected skew. */
   unskewedWallMs(): number {
-    return Math.floor(WALL_START_MS + this.nowMs())
+    const sleptMs = (this.kernel.scheduler.nowUs - this.awakeUs) / 1000
+    return Math.floor(WALL_START_MS + this.nowMs() + sleptMs)
+  }
+
+  /** Creates the clock that real code measures leases with, on top of this machine's two clocks. */
+  newClock(): SleepWatch {
+    return new SleepWatch({ monotonicMs: () => this.nowMs(), wallMs: () => this.wallMs() })
   }
 
   get clockRate(): number {
@@ -258,15 +331,15 @@ export class SimProcess {
 
   /** Sets the rate of the process's clock: 1.1 is faster than true time, 0.9 slower. */
   setClockRate(rate: number): void {
-    const { nowUs } = this.kernel.scheduler
-    this.#clockUs += (nowUs - this.#clockSinceUs) * this.#clockRate
-    this.#clockSinceUs = nowUs
+    const { awakeUs } = this
+    this.#clockUs += (awakeUs - this.#clockSinceUs) * this.#clockRate
+    this.#clockSinceUs = awakeUs
     this.#clockRate = rate
     this.note('clock rate', () => `${rate}`)
   }
 
   skewWallClock(ms: number): void {
-    this.#wallSkewMs += ms
+    this.#wallSkewMs += Math.round(ms)
     this.leastWallSkewMs = Math.min(this.leastWallSkewMs, this.#wallSkewMs)
   }
 
@@ -313,6 +386,8 @@ class ProcessTimer implements Timer {
   readonly #options: TimerOptions
   #cancelled = false
   #pending: Timer
+  /** When the timer is due, by the process's `awakeUs`. */
+  #dueUs = 0
 
   constructor(process: SimProcess, options: TimerOptions) {
     this.#process = process
@@ -327,8 +402,10 @@ class ProcessTimer implements Timer {
   }
 
   #plan(): Timer {
-    const { kernel, clockRate } = this.#process
-    return kernel.scheduler.after(Math.max(1, (this.#options.ms * 1000) / clockRate), this.#fire)
+    const { kernel, clockRate, awakeUs } = this.#process
+    const us = Math.max(1, (this.#options.ms * 1000) / clockRate)
+    this.#dueUs = awakeUs + us
+    return kernel.scheduler.after(us, this.#fire)
   }
 
   readonly #fire = (): void => {
@@ -337,6 +414,12 @@ class ProcessTimer implements Timer {
 
   readonly #act = (): void => {
     if (this.#cancelled) return
+    // A suspension of the machine postpones its timers.
+    const leftUs = this.#dueUs - this.#process.awakeUs
+    if (leftUs >= 1) {
+      this.#pending = this.#process.kernel.scheduler.after(leftUs, this.#fire)
+      return
+    }
     const { run, repeats, settles } = this.#options
     // If the process was paused, the ticks that it missed are not repeated. The timer fires only once for all
     // of them.

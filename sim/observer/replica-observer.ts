@@ -134,6 +134,7 @@ export class ReplicaObserver {
       seen.servesBy = replica.config
       seen.servesAs = replica.incarnation
       this.#checkHeir(replica)
+      if (server.wasSuspended) this.#checkWoken(server, replica)
     }
     checkQuery(replica)
     if (replica.downstream !== seen.downstream) {
@@ -170,6 +171,24 @@ export class ReplicaObserver {
       () =>
         `the session of incarnation ${replica.incarnation} has expired; it gets a lease on ${replica.chain} for ` +
         `${Math.round(replica.leaseUntil - server.nowMs())} ms`,
+    )
+  }
+
+  /**
+   * Checks the invariant ReadUnderLease after a suspension: a replica that was dropped meanwhile has no
+   * lease, although its clock has stood still.
+   */
+  #checkWoken(server: ServerView, replica: Replica): void {
+    const { chain, self, incarnation, leaseUntil } = replica
+    const newest = this.#known.config(chain)
+    if (newest === null || newest.removed || newest.epoch <= (replica.config?.epoch ?? 0)) return
+    if (!this.#leasesHold || this.#overridden.has(chain)) return
+    if (sameIncarnation(newest, { server: self, incarnation }) !== null) return
+    must(
+      'ReadUnderLease',
+      leaseUntil <= server.nowMs() || selfMember(replica)?.leaving !== false,
+      self,
+      () => `has a lease on ${chain} after its machine was suspended, and is dropped: ${describe(newest)}`,
     )
   }
 

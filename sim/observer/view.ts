@@ -17,8 +17,14 @@ export interface ServerView {
   readonly name: string
   /** The server's replicas, or null while the process is down. Each incarnation has new objects. */
   readonly replicas: ReadonlyMap<ChainId, Replica> | null
-  /** The time on the process's own clock, which leases use. It keeps running during a pause. */
+  /**
+   * The time on the process's own clock, which leases use. It keeps running during a pause. It is infinite
+   * from a suspension of the machine until the replicas learn the time again, because they must have no lease
+   * then.
+   */
   nowMs(): number
+  /** Whether the machine was suspended since this process started. Default: false. */
+  readonly wasSuspended?: boolean
   /**
    * Whether this exact log entry (`entry`), or a stored state that includes it (`state`), would survive a
    * power cut now. It also works while the process is down. If this method is absent, the observer trusts

@@ -249,7 +249,14 @@ export class SimDataServer {
   }
 
   nowMs(): number {
-    return this.process.nowMs()
+    const { suspendedAtMs } = this.process
+    if (suspendedAtMs === null) return this.process.nowMs()
+    const hasNoticed = [...(this.replicas?.values() ?? [])].some(({ nowMs }) => nowMs > suspendedAtMs)
+    return hasNoticed ? this.process.nowMs() : Number.POSITIVE_INFINITY
+  }
+
+  get wasSuspended(): boolean {
+    return this.process.suspendedAtMs !== null
   }
 
   /** Whether this exact entry, or a state of the store that includes it, would survive a power cut now. */
@@ -337,12 +344,7 @@ export class SimDataServer {
   #ports(running: SimIncarnation): DataServerPorts {
     const { process, disk } = this
     return {
-      clock: {
-        nowMs: () => process.nowMs(),
-        get wallMs() {
-          return process.wallMs()
-        },
-      },
+      clock: process.newClock(),
       ...(this.#extension && { stopwatchMs: this.#extension.stopwatchMs }),
       timers: process.timers,
       logger: traceLogger(process),

@@ -66,7 +66,7 @@ export class SimStore extends ForgetfulStore implements DurableStore {
     const { process } = this.#disk
     const { incarnation } = process
     this.#writing = true
-    process.kernel.scheduler.after(2 * this.#disk.fsyncUs(), () => {
+    this.#disk.afterSync(() => {
       if (process.incarnation !== incarnation || !process.alive) return
       this.#writing = false
       if (this.#disk.full) {
@@ -77,7 +77,7 @@ export class SimStore extends ForgetfulStore implements DurableStore {
       this.flushSealed(1)
       process.run(() => this.#onFlushed(batch))
       this.#writeOldest()
-    })
+    }, 2)
   }
 
   #onFlushed({ number, meta }: StoreBatch): void {

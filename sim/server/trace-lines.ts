@@ -9,11 +9,11 @@ import type { SimProcess } from '../kernel/process.ts'
 export function traceLeases(server: DataServer, process: SimProcess): void {
   const { trace, scheduler } = process.kernel
   const renew = server.renewLease.bind(server)
-  server.renewLease = (untilMs) => {
+  server.renewLease = (untilMs, sentAtMs) => {
     const words = () =>
       `lease until ${untilMs.toFixed(3)} ms, its clock shows ${process.nowMs().toFixed(3)} ms`
     trace.remark(scheduler.nowUs, process.name, words)
-    renew(untilMs)
+    renew(untilMs, sentAtMs)
   }
 }
 

@@ -29,7 +29,7 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
     },
     {
       ...ports,
-      clock: { nowMs: () => nowMs, wallMs: 1000 },
+      clock: { nowMs: () => nowMs, wallMs: 1000, wokeAtMs: Number.NEGATIVE_INFINITY },
       atIterationEnd: (end) =>
         setImmediate(() => {
           steps.push([])

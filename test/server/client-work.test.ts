@@ -43,7 +43,7 @@ const oneInEach = (count: number) => numbers(count).map((i) => [i])
  * script may take.
  */
 async function startServer() {
-  const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0 }
+  const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
   const ends: (() => void)[] = []
   const ran: number[] = []
   const heard: [string, ServerMessage['type']][] = []

@@ -15,7 +15,7 @@ const unexpected = (error: unknown) => {
 }
 
 async function startServer() {
-  const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0 }
+  const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
   const ends: (() => void)[] = []
   const heard: ServerMessage[] = []
   const server = new DataServer(

@@ -14,6 +14,7 @@ import {
   type Position,
   type ServerId,
 } from '../../protocol/ids.ts'
+import { SleepWatch } from '../../protocol/sleep-watch.ts'
 import { evenSlotRanges } from '../../protocol/slots.ts'
 import type { Access } from '../../redis/access.ts'
 import { LocalStore } from '../../redis/local-store.ts'
@@ -26,7 +27,6 @@ import { DataServer } from '../../server/data-server.ts'
 import type { ReplicationProtocol } from '../../server/hosting/replica-host.ts'
 import { carrierOver } from '../../server/network/outgoing.ts'
 import type { DataServerPorts } from '../../server/ports.ts'
-import { LeaseClock } from '../../server/process/clock.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { openTcp } from '../../transport/tcp.ts'
 import { untimedPorts } from './program-host.ts'
@@ -93,7 +93,7 @@ export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerPor
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   let position = 0
   return {
-    clock: new LeaseClock(),
+    clock: new SleepWatch({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     timers: nodeTimers,
     logger,
     atIterationEnd: setImmediate,

@@ -53,13 +53,13 @@ describe('a client that caches', () => {
     expect(driver.takeOne().message).not.toHaveProperty('delegate')
   })
 
-  test('counts the time from when it sent the read, and a tenth less', () => {
+  test('counts the time from when it sent the read, and a tenth and 3 ms less', () => {
     const driver = caching()
     driver.get()
     const sent = driver.takeOne()
     driver.nowMs += 500
     driver.answerRead(sent, { delegation })
-    driver.nowMs += 399
+    driver.nowMs += 396
     expect(isCached(driver)).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)
@@ -128,7 +128,7 @@ describe('a client that caches', () => {
       driver.get({ key, policy: 'head' })
       driver.answerRead(driver.takeOne(), { delegation })
     }
-    driver.nowMs += 299
+    driver.nowMs += 296
     expect([isCached(driver, 'a'), driver.take()]).toEqual([true, []])
     driver.nowMs += 2
     expect(isCached(driver, 'a')).toBe(true)
@@ -137,7 +137,7 @@ describe('a client that caches', () => {
     expect([isCached(driver, 'a'), driver.take()]).toEqual([true, []])
     driver.nowMs += 100
     driver.answerRead(refresh, { delegation })
-    driver.nowMs += 799
+    driver.nowMs += 796
     expect(isCached(driver, 'b')).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver, 'b')).toBe(false)
@@ -160,7 +160,7 @@ describe('a client that caches', () => {
   test('takes nothing back that has ended', () => {
     const driver = caching()
     fetch(driver)
-    driver.nowMs += 899
+    driver.nowMs += 896
     isCached(driver)
     const refresh = driver.takeOne()
     driver.nowMs += 1
@@ -174,7 +174,7 @@ describe('a client that caches', () => {
     driver.nowMs += 500
     isCached(driver)
     driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
-    driver.nowMs += 399
+    driver.nowMs += 396
     expect([isCached(driver), driver.take()]).toEqual([true, []])
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)

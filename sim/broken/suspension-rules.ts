@@ -1,0 +1,17 @@
+/** The rules for a machine that was suspended (ARCHITECTURE §5), and how to disable each. */
+import type { BrokenRule } from './rule.ts'
+
+export const SUSPENSION_RULES = {
+  'lease-survives-suspension': {
+    rule: 'a server gives up its lease when its machine was suspended',
+    mutant: { change: 'remove', noticed: { seed: 1, faults: 'suspend' } },
+  },
+  'renewal-survives-suspension': {
+    rule: 'a renewal that was sent before a suspension gives no lease',
+    mutant: { change: () => false, noticed: { seed: 1, faults: 'suspend' } },
+  },
+  'cache-survives-suspension': {
+    rule: 'a client empties its cache when its machine was suspended',
+    mutant: { change: 'remove', noticed: { seed: 1, faults: 'client-suspend' } },
+  },
+} as const satisfies Readonly<Record<string, BrokenRule>>

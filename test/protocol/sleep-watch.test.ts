@@ -1,0 +1,48 @@
+import { expect, test } from 'vitest'
+import { SleepWatch, UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
+
+function machine() {
+  const state = { monotonicMs: 0.3, leadMs: 1_000_000.4, preemptedMs: 0 }
+  const watch = new SleepWatch({
+    monotonicMs: () => state.monotonicMs,
+    wallMs: () => {
+      state.monotonicMs += state.preemptedMs
+      state.preemptedMs = 0
+      return Math.floor(state.monotonicMs + state.leadMs)
+    },
+  })
+  /** Lets a little time pass, in which the wall clock gains `gainMs`. @returns whether that is noticed. */
+  const notices = (gainMs: number) => {
+    state.monotonicMs += 0.37
+    state.leadMs += gainMs
+    return watch.nowMs() === watch.wokeAtMs
+  }
+  return { state, watch, notices }
+}
+
+test('the rounding of the wall clock and a preemption are not taken for a suspension', () => {
+  const { state, notices } = machine()
+  for (let i = 0; i < 100; i++) expect(notices(0)).toBe(false)
+  state.preemptedMs = 50
+  expect([notices(0), notices(0)]).toEqual([false, false])
+})
+
+test('short suspensions add up, and are noticed before they exceed what leases allow for', () => {
+  const { notices } = machine()
+  let unnoticedMs = 0
+  for (let i = 0; i < 200; i++) {
+    unnoticedMs = notices(0.25) ? 0 : unnoticedMs + 0.25
+    expect(unnoticedMs).toBeLessThanOrEqual(UNNOTICED_SLEEP_MS)
+  }
+})
+
+test('a suspension is noticed once, also after the wall clock was set back', () => {
+  const { notices } = machine()
+  expect([notices(-60_000), notices(20), notices(0)]).toEqual([false, true, false])
+})
+
+test('a wall clock that is set forward does not shorten any wait', () => {
+  const { state, watch, notices } = machine()
+  expect(notices(86_400_000)).toBe(true)
+  expect(watch.nowMs()).toBe(state.monotonicMs)
+})
