@@ -6,6 +6,7 @@ import { DURABILITIES } from '../protocol/cluster.ts'
 import { REPLICATIONS } from '../protocol/replication.ts'
 import type { Address } from '../protocol/transport.ts'
 import { numberOr, text, textOr } from './option-kinds.ts'
+import { checkPlacement, parsePlacement } from './placement.ts'
 
 /** Reads `host:port`. */
 export function parseAddress(text: string, what: string): Address {
@@ -73,6 +74,9 @@ export const logOption = {
 export const clusterShapeOptions = {
   chains: numberOr(1, 'For a new cluster: number of chains'),
   replicas: numberOr(3, 'For a new cluster: number of members of a chain'),
+  placement: text(
+    'For a new cluster: members of a chain in each site, such as a:2,b:1. The head is in the first site',
+  ),
   replication: {
     choices: REPLICATIONS,
     default: 'craq' as const,
@@ -90,10 +94,16 @@ export const clusterShapeOptions = {
   ),
 } as const
 
-export const clusterShapeOf = (args: InferredOptionTypes<typeof clusterShapeOptions>) => ({
-  chainCount: args.chains,
-  replicationFactor: args.replicas,
-  replication: args.replication,
-  durability: args.durability,
-  sessionTimeoutMs: args['session-timeout'],
-})
+/** @throws if the options contradict each other. */
+export function clusterShapeOf(args: InferredOptionTypes<typeof clusterShapeOptions>) {
+  const shape = {
+    chainCount: args.chains,
+    replicationFactor: args.replicas,
+    ...(args.placement !== undefined && { placement: parsePlacement(args.placement) }),
+    replication: args.replication,
+    durability: args.durability,
+    sessionTimeoutMs: args['session-timeout'],
+  }
+  checkPlacement(shape)
+  return shape
+}

@@ -121,6 +121,8 @@ export const isUnused = ({ slots, moved }: ChainConfig): boolean => slots.length
  */
 export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
   of.protocolVersion ?? FIRST_VERSION
+export const serversOf = (list: readonly { readonly server: ServerId }[]): ServerId[] =>
+  list.map(({ server }) => server)
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
 
 /** Returns the members after one rotation of their chain, in which the head becomes the tail. */

@@ -3,6 +3,7 @@ import type { ChainConfig } from './chain-config.ts'
 import { asChainId, type ChainId, type Epoch, type Incarnation, type ServerId } from './ids.ts'
 import { count, ifValid, lenientObject, positiveCount, type Schema, validByName, validItems } from './json.ts'
 import { REPLICATIONS, type Readers, type Replication } from './replication.ts'
+import { type Placement, placementSchema } from './site-placement.ts'
 import { SLOT_COUNT } from './slots.ts'
 
 /**
@@ -29,6 +30,11 @@ export interface ClusterOptions {
   readonly replicationFactor: number
   /** Overrides `replicationFactor` for single chains. */
   readonly chainReplicas?: Readonly<Record<ChainId, number>>
+  /**
+   * How many members of each chain belong in each site. If a site has too few servers, other sites hold the
+   * missing copies. Absent or empty: members may be in any site.
+   */
+  readonly placement?: Placement
   readonly durability: Durability
   readonly replication: Replication
   /** Whether the manager moves replicas automatically to balance the load of the servers. Default: false. */
@@ -64,6 +70,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
   autoBalance: ifValid(v.literal(true)),
   unwantedChains: ifValid(validItems(v.pipe(v.string(), v.transform(asChainId)))),
   chainReplicas: ifValid(v.pipe(validByName(positiveCount), v.minEntries(1))),
+  placement: ifValid(placementSchema),
   generation: ifValid(positiveCount),
   revision: ifValid(positiveCount),
   replaced: ifValid(v.string()),

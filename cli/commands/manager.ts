@@ -35,6 +35,7 @@ export const managerCommand = command({
     '$0 manager --coordinator zk1:2181,zk2:2181,zk3:2181 --chains 4': 'with Apache ZooKeeper as the ensemble',
   },
   handler: async (args) => {
+    const options = clusterShapeOf(args)
     await refuseOpenBind(args, args['http-host'], '--http-host')
     return runUntilSignal(args['log-level'], async (logger) =>
       (await import('../../coordinator/manager-process/manager-process.ts')).startManagerProcess({
@@ -44,7 +45,7 @@ export const managerCommand = command({
         tls: tlsFilesOf(args),
         formerSecret: formerSecretOf(args),
         http: { host: args['http-host'], port: args['http-port'] },
-        options: clusterShapeOf(args),
+        options,
         logger,
       }),
     )

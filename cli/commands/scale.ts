@@ -10,6 +10,7 @@ import { command } from '../command.ts'
 import { accessOf, ensembleOptions, withEnsemble } from '../ensemble.ts'
 import { flag, number, text } from '../option-kinds.ts'
 import { note, say } from '../output.ts'
+import { checkPlacement } from '../placement.ts'
 import { chainsUnderWay, orderChainCount } from '../scale-chains.ts'
 import { waitFor } from '../wait-for.ts'
 import { refuseWeaker, yesOption } from '../weaker.ts'
@@ -81,7 +82,9 @@ async function scaleMembers(
       `the members of a quorum (--replication ${tree.options.replication}) are fixed when the cluster is created: nothing was changed`,
     )
   if (chain !== undefined) chainNamed(tree, chain)
-  refuseWeaker(tree.options, { ...tree.options, ...withReplicas(tree.options, replicas, chain) }, yes)
+  const after = { ...tree.options, ...withReplicas(tree.options, replicas, chain) }
+  checkPlacement(after)
+  refuseWeaker(tree.options, after, yes)
   await changeCluster(client, (now) => withReplicas(now, replicas, chain))
   say(`${chain ?? 'every chain'} is to have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
   const usable = [...tree.servers.keys()].filter((server) => !tree.drains.includes(server)).length

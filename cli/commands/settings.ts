@@ -1,11 +1,16 @@
+import { shortSites } from '../../coordinator/manager/sites.ts'
 import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
+import { serversOf } from '../../protocol/chain-config.ts'
 import { type ClusterOptions, DURABILITIES } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
+import { placementToText } from '../../protocol/site-placement.ts'
 import { type ClusterTree, readClusterTree } from '../cluster-tree.ts'
 import { command } from '../command.ts'
 import { ensembleOptions, withEnsemble } from '../ensemble.ts'
-import { number } from '../option-kinds.ts'
+import { managerView } from '../manager-view.ts'
+import { number, text } from '../option-kinds.ts'
 import { say, sayJson, table } from '../output.ts'
+import { checkPlacement, parsePlacement } from '../placement.ts'
 import { notYetTimed, timeoutRemarks } from '../session-timeouts.ts'
 import { jsonOption } from '../store.ts'
 import { waitFor } from '../wait-for.ts'
@@ -22,6 +27,9 @@ export const settingsCommand = command({
     },
     'session-timeout': number('Milliseconds after which a silent data server is considered dead'),
     replicas: number('Number of members of each chain, as catenary scale changes it'),
+    placement: text(
+      'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
+    ),
     'auto-balance': {
       choices: ['on', 'off'] as const,
       describe:
@@ -34,21 +42,24 @@ export const settingsCommand = command({
   examples: {
     '$0 settings': 'each setting, and since when or where it applies',
     '$0 settings --durability sync': 'returns when every server syncs each write before it counts',
+    '$0 settings --placement b:2,a:1': 'the heads, and one more member of each chain, move to site b',
     '$0 settings --session-timeout 5000': 'returns when every server has a session of that length',
   },
   epilogue: [
-    'replicas and auto-balance: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
+    'replicas, placement and auto-balance: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from the moment at which its registration has moved to a new session; this command waits for that. A server that was started with --session-timeout keeps its own.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
   handler: async (args) => {
     const { durability, replicas, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
+    const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
     await withEnsemble({ ...args, endless: true }, async (client) => {
       const before = await readClusterTree(client)
       const change: Partial<ClusterOptions> = {
         ...(durability !== undefined && { durability }),
         ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
         ...(replicas !== undefined && withReplicas(before.options, replicas, undefined)),
+        ...(placement !== undefined && { placement }),
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
       }
       if (Object.keys(change).length > 0) {
@@ -67,10 +78,14 @@ export const settingsCommand = command({
   },
 })
 
-/** @throws if the cluster's replication protocol does not allow this change. */
+/** @throws if the cluster's replication protocol or its placement does not allow this change. */
 export function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptions>): void {
-  if (hasFixedMembers(now.replication) && (change.replicationFactor ?? change.autoBalance) !== undefined)
+  if (
+    hasFixedMembers(now.replication) &&
+    (change.replicationFactor ?? change.placement ?? change.autoBalance) !== undefined
+  )
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
+  checkPlacement({ ...now, ...change })
 }
 
 /**
@@ -84,13 +99,26 @@ export function notYetDurable(tree: ClusterTree): string | null {
   return others.length === 0 ? null : `${others.join(', ')}, not ${tree.options.durability} yet`
 }
 
+/** Names the sites that have too few servers for the placement, so that a misspelt site is seen at once. */
+const placementRemarks = (tree: ClusterTree): string =>
+  shortSites(managerView(tree), serversOf([...tree.servers.values()]))
+    .map(({ site, wanted, count }) => `site ${site} has ${count} of ${wanted} servers`)
+    .join(', ')
+
 export function settingsText(tree: ClusterTree): string {
-  const { replicationFactor, chainReplicas = {}, autoBalance = false, durability } = tree.options
+  const {
+    replicationFactor,
+    chainReplicas = {},
+    placement = [],
+    autoBalance = false,
+    durability,
+  } = tree.options
   const single = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
   return table(
     ['setting', 'value', 'remarks'],
     [
       ['replicas', replicationFactor, single.join(', ')],
+      ['placement', placementToText(placement), placementRemarks(tree)],
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
       ['durability', durability, notYetDurable(tree) ?? ''],
       ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, timeoutRemarks(tree)],

@@ -7,10 +7,12 @@
  * their sizes. Moving a head may take several rotations of its chain. After each rotation the manager chooses
  * the best move again, which gains at least as much as the remaining rotations would.
  */
-import type { ChainConfig, Member } from '../../protocol/chain-config.ts'
+
+import { type ChainConfig, type Member, serversOf } from '../../protocol/chain-config.ts'
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { Load, sparesFor, strainOf } from './placement.ts'
+import { isInSiteOrder, zoneOf } from './sites.ts'
 import {
   type ChainView,
   compareKeys,
@@ -54,11 +56,11 @@ export function nextMove(view: ManagerView, state: PlannerState, load: Load): Mo
   for (const { config } of view.chains.values()) {
     if (config === null || !isWanted(view.options, config.chain)) continue
     load.remove(config)
-    const present = strainOf(view, load, config.chain, serversOf(config))
+    const present = strainOf(view, load, config.chain, serversOf(config.members))
     const better = (servers: readonly ServerId[]) =>
       strainOf(view, load, config.chain, servers).map((strain, i) => strain - (present[i] ?? 0))
     const candidates = replacements(view, state, load, config, better)
-    if (!state.rotationBackoffs.has(config.chain)) candidates.push(...rotations(config, better))
+    if (!state.rotationBackoffs.has(config.chain)) candidates.push(...rotations(view, config, better))
     load.add(config)
     for (const candidate of candidates)
       if (best === null || compareKeys(candidate.rank, best.rank) < 0) best = candidate
@@ -70,7 +72,7 @@ type Better = (servers: readonly ServerId[]) => number[]
 
 /**
  * Lists the moves in which a spare server (one outside the chain) replaces a member. Such a move copies the
- * chain's data, so it is listed only if it adds a failure zone, or spreads members or bytes more evenly. In
+ * chain's data, so it is listed only if it fits the placement better, adds a failure zone, or spreads members or bytes more evenly. In
  * each zone only the least loaded spare is tried, because it is the best choice there.
  */
 function replacements(
@@ -83,13 +85,13 @@ function replacements(
   const rankOf = (server: ServerId) => [load.members(server), load.stored(server), load.tails(server), server]
   const spares = sparesFor({ view, state, load, config, staying: config.members })
     .sort((a, b) => compareKeys(rankOf(a.server), rankOf(b.server)))
-    .filter(({ zone }, i, all) => all.findIndex((other) => other.zone === zone) === i)
-  const servers = serversOf(config)
+    .filter((spare, i, all) => all.findIndex((other) => zoneOf(other) === zoneOf(spare)) === i)
+  const servers = serversOf(config.members)
   const candidates: Candidate[] = []
   for (const { server: joins } of spares) {
     for (const leaves of servers) {
       const gain = better([...servers.filter((server) => server !== leaves), joins])
-      if (compareKeys(gain.slice(0, 3), [0, 0, 0]) < 0)
+      if (compareKeys(gain.slice(0, 4), [0, 0, 0, 0]) < 0)
         candidates.push({ chain: config.chain, joins, leaves, rank: [...gain, servers.length] })
     }
   }
@@ -98,12 +100,14 @@ function replacements(
 
 /**
  * Lists the moves that improve the balance by making another member the head. Such a move takes one or more
- * rotations, in each of which the head becomes the tail.
+ * rotations, in each of which the head becomes the tail. No move may leave the sites out of order.
  */
-function rotations(config: ChainConfig, better: Better): Candidate[] {
-  const servers = serversOf(config)
+function rotations(view: ManagerView, config: ChainConfig, better: Better): Candidate[] {
+  const servers = serversOf(config.members)
   return servers.flatMap((head, steps) => {
-    const gain = better([...servers.slice(steps), ...servers.slice(0, steps)])
+    const after = [...servers.slice(steps), ...servers.slice(0, steps)]
+    if (!isInSiteOrder(view, after)) return []
+    const gain = better(after)
     const isBetter = (gain.find((change) => change !== 0) ?? 0) < 0
     return isBetter ? [{ chain: config.chain, head, rank: [...gain, steps] }] : []
   })
@@ -113,10 +117,9 @@ function rotations(config: ChainConfig, better: Better): Candidate[] {
 export const rotationBackoffNote = (chain: ChainId, { limits }: PlannerState): string =>
   `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
 
-const serversOf = ({ members }: ChainConfig): ServerId[] => members.map(({ server }) => server)
-
 /** For each element of a chain's cost (`strainOf`), the text that tells operators what a move improves. */
 const GAINS = [
+  'then its members fit the placement better',
   'then its members use more zones',
   'then members are spread more evenly over the servers',
   'then bytes are spread more evenly over the servers',

@@ -20,6 +20,7 @@ import { ripeSuspicions } from './memory.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
 import { raiseProtocolVersion } from './protocol-version.ts'
 import { moveHead, releaseSurplus, replacesMember, rotateChain } from './shape-rules.ts'
+import { orderSites, returnToSite } from './site-rules.ts'
 import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 
 type Rule = (chain: ChainCase) => Change | null
@@ -43,6 +44,8 @@ const RULES: readonly Rule[] = [
   rotateChain,
   releaseSurplus,
   moveHead,
+  returnToSite,
+  orderSites,
   raiseProtocolVersion,
 ]
 

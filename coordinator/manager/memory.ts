@@ -22,6 +22,7 @@ export function observe(view: ManagerView, state: PlannerState): void {
     observeMissing(view, state, chainView.config)
     observeFailures(view, state, chainView.config, chainView)
     observeYielding(view, state, chainView.config)
+    if (chainView.config.joining) state.rejoins.delete(chainView.config.chain)
     for (const key of suspicionKeys(view, chainView.config, chainView)) live.add(key)
   }
   for (const key of live) if (!state.suspicions.has(key)) state.suspicions.set(key, view.nowMs)

@@ -1,7 +1,14 @@
-import { type ChainConfig, type Member, memberOf, protocolVersionOf } from '../../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  type Member,
+  memberOf,
+  protocolVersionOf,
+  serversOf,
+} from '../../protocol/chain-config.ts'
 import { membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
+import { groupedBy, siteRank, unplacedCount, zoneOf } from './sites.ts'
 import { compareKeys, isDraining, type ManagerView, type PlannerState } from './view.ts'
 
 /**
@@ -83,8 +90,22 @@ const wantedServers = (view: ManagerView): ServerRegistration[] =>
 export const eligibleServers = (view: ManagerView): ServerRegistration[] =>
   wantedServers(view).filter(({ full }) => !full)
 
-const zoneCount = (servers: readonly { readonly zone: string }[]) =>
-  new Set(servers.map(({ zone }) => zone)).size
+const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(zoneOf)).size
+
+const registrationsOf = (view: ManagerView, servers: readonly ServerId[]) =>
+  servers.flatMap((server) => view.servers.get(server) ?? [])
+
+const countInZoneOf = (candidate: ServerRegistration, servers: readonly ServerRegistration[]) =>
+  servers.filter((server) => zoneOf(server) === zoneOf(candidate)).length
+
+/** Returns how many zones a chain of `members` members could use. A placement limits that in each site. */
+function zonesPossible(view: ManagerView, members: number): number {
+  const servers = eligibleServers(view)
+  const { placement = [] } = view.options
+  if (placement.length === 0) return Math.min(members, zoneCount(servers))
+  const zonesIn = (site: string) => zoneCount(servers.filter((server) => server.site === site))
+  return placement.reduce((sum, { site, members: wanted }) => sum + Math.min(wanted, zonesIn(site)), 0)
+}
 
 /**
  * Whether waiting for more servers could improve the placement of new chains. That is so if there are several
@@ -92,7 +113,7 @@ const zoneCount = (servers: readonly { readonly zone: string }[]) =>
  */
 export function couldBeSpreadBetter(view: ManagerView): boolean {
   const servers = eligibleServers(view)
-  const hasZones = servers.some(({ zone }) => zone !== '')
+  const hasZones = servers.some((server) => zoneOf(server) !== '')
   return view.options.chainCount > 1 || (hasZones && zoneCount(servers) < view.options.replicationFactor)
 }
 
@@ -103,9 +124,9 @@ export function couldBeSpreadBetter(view: ManagerView): boolean {
  */
 export function whereCrowded(view: ManagerView, config: ChainConfig): string | null {
   const staying = config.members.filter(({ server, leaving }) => !leaving && !isDraining(view, server))
-  const homes = staying.flatMap(({ server }) => view.servers.get(server) ?? [])
+  const homes = registrationsOf(view, serversOf(staying))
   const members = membersWanted(view.options, config.chain)
-  const wanted = Math.min(members, zoneCount(eligibleServers(view)))
+  const wanted = zonesPossible(view, members)
   const used = zoneCount(homes)
   if (used >= wanted || homes.length < members) return null
   return `${config.chain} has its members in ${used} of ${wanted} zones that it could use; catenary rebalance moves some of them`
@@ -113,7 +134,7 @@ export function whereCrowded(view: ManagerView, config: ChainConfig): string | n
 
 /**
  * Builds the first configuration of chain number `index`. It has epoch 1, and all members serve at once,
- * because all are empty. Servers are chosen to spread zones first, then heads and tails, then members. Ties
+ * because all are empty. Servers are chosen by the placement first, and then to spread zones, heads and tails, and members. Ties
  * are broken round-robin, so that different chains have different neighbours.
  */
 export function firstConfig(view: ManagerView, load: Load, index: number): ChainConfig {
@@ -122,7 +143,8 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
   const chosen: ServerRegistration[] = []
   for (let position = 0; position < size; position++) {
     const rank = (candidate: ServerRegistration, order: number) => [
-      chosen.filter(({ zone }) => zone === candidate.zone).length,
+      siteRank(view, serversOf(chosen), candidate.site),
+      countInZoneOf(candidate, chosen),
       position === 0
         ? load.heads(candidate.server)
         : position === size - 1
@@ -137,7 +159,7 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
       .sort((a, b) => compareKeys(a.rank, b.rank))[0]
     if (best) chosen.push(best.candidate)
   }
-  const members = chosen.map(
+  const members = withNeighbours(chosen, load).map(
     ({ server, incarnation }): Member => ({ server, incarnation, serving: true, leaving: false }),
   )
   const config: ChainConfig = {
@@ -152,25 +174,37 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
 }
 
 /**
+ * Orders the members of a new chain so that those of one site are neighbours. So are those of one zone, unless
+ * the chain's tail would then be on a server that is the tail of more chains.
+ */
+function withNeighbours(chosen: readonly ServerRegistration[], load: Load): ServerRegistration[] {
+  const bySite = groupedBy(chosen, ({ site }) => site)
+  const byZone = groupedBy(bySite, zoneOf)
+  const tailsOf = ([tail]: readonly ServerRegistration[]) => (tail ? load.tails(tail.server) : 0)
+  return tailsOf(byZone.slice(-1)) > tailsOf(bySite.slice(-1)) ? bySite : byZone
+}
+
+/**
  * Returns the cost of placing a chain on these servers, given the load of all other chains. The cost is a
  * list. Two costs are compared element by element, and lower is better. The elements are:
- * 1. How many members share a failure zone with an earlier member.
- * 2. How many other replicas these servers host.
- * 3. How much data of other chains they store, multiplied by this chain's size.
- * 4. How many other chains have their head on the first server.
- * 5. How many other chains have their tail on the last server.
+ * 1. How many members are missing in the sites of the placement.
+ * 2. How many members share a failure zone with an earlier member.
+ * 3. How many other replicas these servers host.
+ * 4. How much data of other chains they store, multiplied by this chain's size.
+ * 5. How many other chains have their head on the first server.
+ * 6. How many other chains have their tail on the last server.
  */
 export function strainOf(
-  { servers }: ManagerView,
+  view: ManagerView,
   others: Load,
   chain: ChainId,
   members: readonly ServerId[],
 ): number[] {
-  const zones = new Set(members.map((server) => servers.get(server)?.zone))
   const [head] = members
   const tail = members.at(-1)
   return [
-    members.length - zones.size,
+    unplacedCount(view, members),
+    members.length - zoneCount(registrationsOf(view, members)),
     members.reduce((sum, server) => sum + others.members(server), 0),
     others.weight(chain) * members.reduce((sum, server) => sum + others.stored(server), 0),
     head === undefined ? 0 : others.heads(head),
@@ -179,7 +213,7 @@ export function strainOf(
 }
 
 /**
- * Returns the member that the chain needs least: without it, the others cover the most zones and the load is
+ * Returns the member that the chain needs least: without it, the others fit the placement, cover the most zones, and the load is
  * most even. On a tie the last member is chosen, so that the head stays. A member that an operator has
  * ordered to be the head is always kept.
  */
@@ -275,15 +309,23 @@ export function whyNoSpare(search: SpareSearch): string {
 }
 
 /**
- * Returns the best server to add to the chain, among those that are not busy with too many other joins. First
- * choice is a server in a failure zone that the chain does not use yet. Second is a server with the chain's
- * data on disk, because it copies only the missing entries instead of a snapshot.
+ * Returns the best server to add to the chain, among those that are not busy with too many other joins. It
+ * prefers, in this order:
+ * 1. a server in a site that lacks members;
+ * 2. the member that has left only to change its position;
+ * 3. a server in a failure zone that the chain does not use yet;
+ * 4. a server with the chain's data on disk, because it copies only the missing entries.
  */
 export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const { view, state, load, config, staying } = search
-  const zones = staying.map(({ server }) => view.servers.get(server)?.zone)
+  const members = serversOf(staying)
+  const homes = registrationsOf(view, members)
+  const rejoins = state.rejoins.get(config.chain)
   const rank = (candidate: ServerRegistration) => [
-    zones.filter((zone) => zone === candidate.zone).length,
+    unplacedCount(view, [...members, candidate.server]),
+    candidate.server === rejoins ? 0 : 1,
+    siteRank(view, members, candidate.site),
+    countInZoneOf(candidate, homes),
     candidate.holds[config.chain] ? 0 : 1,
     load.members(candidate.server),
     load.stored(candidate.server),

@@ -4,7 +4,8 @@
  * written, watched or obeyed. Its proposals are written by compare-and-set, so a manager with an old view, or
  * two managers at once, can do no harm.
  */
-import type { ChainConfig } from '../../protocol/chain-config.ts'
+
+import { type ChainConfig, serversOf } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkProposal } from './assertions.ts'
@@ -22,6 +23,8 @@ import {
 } from './placement.ts'
 import { removalOf } from './removal.ts'
 import { resetChain } from './reset.ts'
+import { whereUnplaced } from './site-rules.ts'
+import { shortSites } from './sites.ts'
 import { planSlots } from './slot-moves.ts'
 import {
   type ChainNote,
@@ -187,8 +190,17 @@ function hasGathered(view: ManagerView, state: PlannerState): boolean {
   state.gathering = count === 0 ? null : { sinceMs, count, quietSinceMs }
   if (count === 0) return false
   const isLate = nowMs - sinceMs >= limits.gatherMs
-  if (count < view.options.replicationFactor) return isLate && !hasFixedMembers(view.options.replication)
+  if (missingServers(view) !== null) return isLate && !hasFixedMembers(view.options.replication)
   return isLate || nowMs - quietSinceMs >= limits.quietMs || !couldBeSpreadBetter(view)
+}
+
+/** Says how many servers a new chain needs, and where. Returns null if they have registered. */
+function missingServers(view: ManagerView): string | null {
+  const servers = serversOf(eligibleServers(view))
+  const { replicationFactor } = view.options
+  if (servers.length < replicationFactor) return `${replicationFactor} servers`
+  const [short] = shortSites(view, servers)
+  return short === undefined ? null : `${short.wanted} of its servers in site ${short.site}`
 }
 
 function planCreation(
@@ -210,11 +222,11 @@ function planCreation(
     return
   }
   if (!ready) {
-    const { replicationFactor } = view.options
+    const missing = missingServers(view)
     const reason =
-      eligibleServers(view).length < replicationFactor
-        ? `${chain} waits for ${replicationFactor} servers to register`
-        : `${chain} waits a moment for more servers, to be spread over them`
+      missing === null
+        ? `${chain} waits a moment for more servers, to be spread over them`
+        : `${chain} waits for ${missing} to register`
     draft.waiting.push({ chain, reason })
     return
   }
@@ -275,7 +287,7 @@ function planChange(
     endMove: (reason) => draft.endedMoves.push({ chain: config.chain, reason }),
   }
   const change = nextChange(chainCase)
-  const crowded = change ? null : whereCrowded(view, config)
+  const crowded = change ? null : (whereUnplaced(view, config) ?? whereCrowded(view, config))
   if (crowded !== null) draft.misplaced.push({ chain: config.chain, reason: crowded })
   if (!change) return
   propose(view, draft, chainView, change)

@@ -1,4 +1,5 @@
 /** Rules for a healthy chain that has too many members, or the wrong head. */
+
 import {
   type ChainConfig,
   headOf,
@@ -6,9 +7,10 @@ import {
   type Member,
   memberOf,
   rotated,
+  serversOf,
 } from '../../protocol/chain-config.ts'
 import type { ServerId } from '../../protocol/ids.ts'
-import { isBalancing, rotationBackoffNote } from './balance.ts'
+import { isBalancing } from './balance.ts'
 import {
   type ChainCase,
   type Change,
@@ -19,6 +21,9 @@ import {
   wantedOf,
 } from './chain-case.ts'
 import { leastNeeded } from './placement.ts'
+import { improvesPlacement, maySpareOne, rejoinStray, rotate } from './site-rules.ts'
+import { headSiteOf, siteOf, strayCount } from './sites.ts'
+import type { ManagerView } from './view.ts'
 
 /** Whether all members are serving, and no server is joining or leaving. */
 const isCalm = (chain: ChainCase): boolean =>
@@ -38,8 +43,9 @@ export function releaseSurplus(chain: ChainCase): Change | null {
   return release(chain, leastNeeded(chain, staying), `is not needed, because ${wanted} members are wanted`)
 }
 
-/** Whether a server is joining a full chain in order to replace a member, for load balancing. */
+/** Whether a server is joining a full chain in order to replace a member, for placement or load balancing. */
 export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
+  if (improvesPlacement(chain, joiner.server)) return true
   const newcomer: Member = { ...joiner, serving: true, leaving: false }
   return isBalancing(chain.view) && leastNeeded(chain, [...stayingMembers(chain), newcomer]) !== newcomer
 }
@@ -48,17 +54,23 @@ export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
  * Makes another member the head, by order of an operator. The chain rotates (the head becomes the tail) until
  * that member is first. No rotation starts while hash slots are moving between this chain and another,
  * because the head then appends entries for that other chain.
+ *
+ * Members of the new head's site that are before it must get behind it, or the site would end up in two
+ * pieces. They leave and join again, one at a time.
  */
 // Rule: rotation-without-yielding
 export function moveHead(chain: ChainCase): Change | null {
-  const { config, state, view } = chain
+  const { config, view } = chain
   const next = view.orders.heads.get(config.chain)
   if (next === undefined || !isCalm(chain) || config.yielding || config.moving) return null
-  const refusal =
-    headOf(config)?.server === next ? `${next} is the head of ${config.chain}` : whyNotHead(config, next)
+  const refusal = whyNotHead(view, config, next)
+  const reason = `${next} is to be the head of ${config.chain}`
   if (refusal !== null) chain.endMove(refusal)
-  else if (state.rotationBackoffs.has(config.chain)) chain.wait(rotationBackoffNote(config.chain, state))
-  else return { step: 'yield', reason: `${next} is to be the head of ${config.chain}` }
+  else if (strayCount(view, serversOf(config.members), next) > 0) {
+    if (maySpareOne(chain)) return rejoinStray(chain, next) ?? rotate(chain, reason)
+    chain.endMove(`${reason}, but a member would have to join again for that, and the chain cannot spare one`)
+  } else if (headOf(config)?.server === next) chain.endMove(`${next} is the head of ${config.chain}`)
+  else return rotate(chain, reason)
   return null
 }
 
@@ -88,9 +100,12 @@ export function rotateChain(chain: ChainCase): Change | null {
 }
 
 /** Returns the reason why a server cannot become the head of a chain, or null if it can. */
-export function whyNotHead(config: ChainConfig, server: ServerId): string | null {
+export function whyNotHead(view: ManagerView, config: ChainConfig, server: ServerId): string | null {
   const member = memberOf(config, server)
   if (member === null || !member.serving || member.leaving)
     return `${server} does not serve ${config.chain}, so it cannot be its head`
+  const site = headSiteOf(view, serversOf(config.members))
+  if (site !== undefined && site !== siteOf(view, server))
+    return `${server} is not in site ${site}, where the head of ${config.chain} belongs: \`catenary settings --placement\` can put another site first`
   return null
 }

@@ -132,7 +132,7 @@ export interface Plan {
   readonly proposals: readonly Proposal[]
   /** Chains that are waiting for something, each with the reason. */
   readonly waiting: readonly ChainNote[]
-  /** Chains that have all their members, but spread over fewer failure zones than are available. */
+  /** Chains that lack members in a site, or are spread over fewer failure zones than are available. */
   readonly misplaced: readonly ChainNote[]
   /**
    * Chains for which the manager has refused an operator's reset order. The znodes of these orders must be
@@ -188,6 +188,8 @@ export interface PlannerState {
   readonly demotions: Map<ChainId, number>
   /** For each chain, the member that was asked to leave without a backoff (see `release`). */
   readonly releases: Map<ChainId, ServerId>
+  /** For each chain, the member that was asked to leave so that it joins again at the tail. */
+  readonly rejoins: Map<ChainId, ServerId>
   /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
   readonly yieldingSinceMs: Map<ChainId, number>
   /**
@@ -206,6 +208,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   backoffs: new Map(),
   demotions: new Map(),
   releases: new Map(),
+  rejoins: new Map(),
   yieldingSinceMs: new Map(),
   rotationBackoffs: new Map(),
 })

@@ -1,5 +1,6 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { addressText } from '../../../protocol/address.ts'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { membersWanted } from '../../../protocol/cluster.ts'
 import { membersText, noteLines } from '../../cluster-status.ts'
 import { type ClusterTree, chainsWith, readClusterTree } from '../../cluster-tree.ts'
@@ -43,6 +44,9 @@ function chainTable({ chains, servers, options }: ClusterTree): string {
 const slotsText = ({ slots }: NonNullable<ChainZnode['config']>) =>
   slots.map(([first, last]) => `${first}-${last}`).join(' ')
 
+const zoneText = ({ site, zone }: ServerRegistration) =>
+  site === undefined ? zone : `${zone} in site ${site}`.trim()
+
 function serverTable(tree: ClusterTree): string {
   const gone = tree.chains
     .flatMap(({ config }) => config?.members.map((member) => member.server as string) ?? [])
@@ -50,7 +54,7 @@ function serverTable(tree: ClusterTree): string {
   const rows = [...tree.servers.values()].map((server) => [
     server.server,
     addressText(server),
-    server.zone,
+    zoneText(server),
     chainsText(tree, server.server),
     tree.drains.includes(server.server) ? 'is being drained' : '',
   ])

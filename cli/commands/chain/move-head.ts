@@ -7,6 +7,7 @@ import { membersText } from '../../cluster-status.ts'
 import { type ClusterTree, chainNamed, chainStory, readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
+import { managerView } from '../../manager-view.ts'
 import { flagOn, required } from '../../option-kinds.ts'
 import { say } from '../../output.ts'
 import { waitFor } from '../../wait-for.ts'
@@ -26,6 +27,7 @@ export const moveHeadCommand = command({
   },
   epilogue: [
     'The members before the new head become the tail, one at a time. All members serve throughout, and nothing is copied. Only if a step takes more than a second, the old head may leave and join again.',
+    'In a chain with several sites, members of the same site that are before the new head leave and join again behind it, one at a time.',
     'Writes stop for a moment at each step. The manager does it, also if this command ends. With rebalance --auto on, it may move the head again.',
   ].join(' '),
   handler: async (args) => {
@@ -37,7 +39,7 @@ export const moveHeadCommand = command({
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} holds no configuration`)
       if (headOf(config)?.server === to) return say(`${to} is the head of ${chain} already`)
-      const refusal = whyNotHead(config, asServerId(to))
+      const refusal = whyNotHead(managerView(tree), config, asServerId(to))
       if (refusal !== null) throw new Error(refusal)
       await client.ensurePath(PATHS.orders)
       await writeOrder(client, headOrderPath(chain), to)

@@ -90,6 +90,7 @@ export const runCoordinatorCommand = command({
         Object.keys(clusterShapeOptions),
         'is for the manager, and does nothing beside --no-manager',
       )
+    const manager = args.manager ? clusterShapeOf(args) : null
     const members = parseMembers(args.members, '--members')
     const host = members.find((member) => member.id === args.id)?.host ?? '127.0.0.1'
     await refuseOpenBind(args, host, '--members: the host of this one,')
@@ -108,7 +109,7 @@ export const runCoordinatorCommand = command({
         tls: tlsFilesOf(args),
         formerSecret: formerSecretOf(args),
         join: args.join === undefined ? null : splitList(args.join),
-        manager: args.manager ? clusterShapeOf(args) : null,
+        manager,
         logger,
       })
     })

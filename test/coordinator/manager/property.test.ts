@@ -4,6 +4,7 @@ import type { Proposal } from '../../../coordinator/manager/view.ts'
 import { isUnused, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
+import { checkSites, drawPlacement, drawSites } from './site-checks.ts'
 import { type Chain, type Server, World } from './world.ts'
 
 const SEEDS = process.env['CATENARY_TEST_LONG'] === undefined ? 200 : 500
@@ -202,6 +203,9 @@ function runSeed(seed: number, totals: Record<string, number>): void {
       'add-chain',
     ].filter(() => first.below(3) === 0),
   )
+  const siteRng = first.fork('sites')
+  const hasSites = siteRng.chance(0.5)
+  if (hasSites) drawSites(world, siteRng)
   const wiped = new Set<string>()
   world.onWrite = (chain, proposal, electedAtMs) => {
     checkWrite(world, chain, proposal, electedAtMs)
@@ -212,6 +216,7 @@ function runSeed(seed: number, totals: Record<string, number>): void {
   for (const server of world.servers) world.register(server)
   for (let step = 0; step < STEPS; step++) {
     randomEvent(world, wiped, (fault) => !off.has(fault))
+    if (hasSites && siteRng.chance(0.005)) drawPlacement(world, siteRng)
     checkData(world, wiped)
     if (step % 20 === 0) totals['recovered'] = (totals['recovered'] ?? 0) + checkRecovery(world, wiped, step)
   }
@@ -227,11 +232,12 @@ function runSeed(seed: number, totals: Record<string, number>): void {
     const serving = config ? servingMembers(config).filter(({ leaving }) => !leaving).length : 0
     expect(serving, `${id} has its members again: ${JSON.stringify(config)}`).toBe(wanted)
   }
+  if (hasSites) checkSites(world)
   for (const [what, count] of Object.entries(world.counts)) totals[what] = (totals[what] ?? 0) + count
 }
 
 describe('the planner in a hostile world', () => {
-  test('ServingNeverEmpty, HandoffBeforeServing, order, epochs, leases; then every chain becomes whole', () => {
+  test('ServingNeverEmpty, HandoffBeforeServing, order, epochs, leases; then every chain becomes whole, with its sites in order', () => {
     const totals: Record<string, number> = {}
     for (let seed = 1; seed <= SEEDS; seed++) {
       try {

@@ -18,6 +18,7 @@ import {
   type Incarnation,
   type ServerId,
 } from '../../../protocol/ids.ts'
+import type { Placement } from '../../../protocol/site-placement.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 /** A replica's state in memory: the configuration that it follows, and whether it answers requests. */
@@ -29,7 +30,8 @@ interface Replica {
 
 export interface Server {
   readonly id: ServerId
-  readonly zone: string
+  zone: string
+  site?: string
   up: boolean
   /** The incarnation of the running process, or of the last process if the server is down. */
   incarnation: number
@@ -107,6 +109,7 @@ export class World {
    */
   balance = false
   autoBalance = false
+  placement: Placement = []
   /** The size of each chain in bytes, as every server reports it. */
   bytes: Record<string, number> = {}
   readonly managers: Manager[]
@@ -313,8 +316,8 @@ export class World {
     if (!manager) return
     const { view } = manager
     if (manager.stage === 0) {
-      const { wanted: replicationFactor, chainCount, autoBalance } = this
-      const options = { ...view.options, replicationFactor, chainCount, autoBalance }
+      const { wanted: replicationFactor, chainCount, autoBalance, placement } = this
+      const options = { ...view.options, replicationFactor, chainCount, autoBalance, placement }
       manager.view = { ...view, options, chains: this.#chainViews(null) }
     } else if (manager.stage === 1)
       manager.view = { ...view, servers: this.#registrations(), silent: this.#silent() }
@@ -373,6 +376,7 @@ export class World {
         port: 1,
         httpPort: 2,
         zone: server.zone,
+        ...(server.site !== undefined && { site: server.site }),
         dataId: server.id,
         holds: Object.fromEntries([...server.disk].map(([id, held]) => [id, { ...held, commit: held.last }])),
         draining: server.draining,

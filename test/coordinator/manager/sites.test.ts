@@ -1,0 +1,179 @@
+import { describe, expect, test } from 'vitest'
+import { plan } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { asServerId } from '../../../protocol/ids.ts'
+import { placementFromText } from '../../../protocol/site-placement.ts'
+import { checkSites, sitesOf } from './site-checks.ts'
+import { C0, config, next, server, view } from './sketch.ts'
+import { World } from './world.ts'
+
+const placed = (text: string) => placementFromText(text) ?? []
+
+/** Runs healthy rounds until no configuration has changed for a while. */
+function settle(world: World): void {
+  const versions = () => [...world.chains.values()].map(({ version }) => version).join()
+  for (let round = 0, quiet = 0; quiet < 12 || world.chains.size === 0; round++) {
+    if (round > 1_000) throw new Error(`the manager never ends: ${JSON.stringify(world.counts)}`)
+    const before = versions()
+    world.healthyRound()
+    quiet = versions() === before ? quiet + 1 : 0
+  }
+}
+
+/** Starts a cluster with one server for each letter of `sites`. A dash is a server without a site. */
+function started(sites: string, replicationFactor: number, placement: string, chainCount = 1): World {
+  const world = new World({ seed: 1, serverCount: sites.length, chainCount, replicationFactor })
+  world.placement = placed(placement)
+  for (const [i, one] of world.servers.entries()) {
+    one.zone = ''
+    if (sites[i] !== '-') one.site = sites.charAt(i)
+    world.register(one)
+  }
+  settle(world)
+  world.nowMs += 60_000
+  return world
+}
+
+const membersOf = (world: World, chain = C0) =>
+  world.chains
+    .get(chain)
+    ?.config?.members.map(({ server: id }) => id)
+    .join(' ')
+
+function stop(world: World, ...names: string[]): void {
+  for (const one of world.servers.filter(({ id }) => names.includes(id))) {
+    world.crash(one)
+    world.expire(one)
+  }
+  settle(world)
+}
+
+function start(world: World, ...names: string[]): void {
+  for (const one of world.servers.filter(({ id }) => names.includes(id))) world.register(one)
+  world.nowMs += 60_000
+  settle(world)
+}
+
+/** Fails the test as soon as fewer than `count` members serve, or a site loses its last serving member. */
+function keepServing(world: World, count: number): void {
+  const sites = new Set(sitesOf(world, world.chains.get(C0)?.config))
+  world.onWrite = (_, { config: after, reason }) => {
+    const members = after.members.filter(({ serving, leaving }) => serving && !leaving)
+    if (members.length < count || new Set(sitesOf(world, { ...after, members })).size < sites.size)
+      throw new Error(`too few serve after: ${reason}`)
+  }
+}
+
+/** Lists the ways to put `length` members into at most three sites, apart from the sites' names. */
+const arrangements = (length: number): string[] =>
+  length === 1
+    ? ['a']
+    : arrangements(length - 1).flatMap((text) =>
+        [...(text.includes('b') ? 'abc' : 'ab')].map((s) => text + s),
+      )
+
+describe('a new chain', () => {
+  test('follows the placement, and chains take turns at the head (CRAQ §3.1)', () => {
+    const world = started('baab', 3, 'a:2,b:1', 2)
+    expect([...world.chains.keys()].map((chain) => membersOf(world, chain))).toEqual(['n2 n3 n4', 'n3 n2 n1'])
+    expect(world.counts['rotate']).toBeUndefined()
+  })
+
+  test('keeps equal sites together without a placement, and equal zones without sites', () => {
+    expect(membersOf(started('aba', 3, 'none'))).toBe('n1 n3 n2')
+    const servers = [...'aab'].map((zone, i) => server(`n${i + 1}`, { zone }))
+    const state = newPlannerState({ quietMs: 0 })
+    expect(next({ servers }, state)).toBe('create: n1 n2 n3')
+  })
+
+  test('waits for the servers of its sites', () => {
+    const sketch = view({ servers: ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' })) })
+    const { waiting } = plan({ ...sketch, options: { ...sketch.options, placement: placed('a:2,b:1') } })
+    expect(waiting[0]?.reason).toBe('c0 waits for 1 of its servers in site b to register')
+  })
+})
+
+describe('the order of sites', () => {
+  test('is restored from every order of up to five members, with at most one member out at a time', () => {
+    for (const sites of [3, 4, 5].flatMap(arrangements)) {
+      const world = started('-'.repeat(sites.length), sites.length, 'none')
+      for (const [i, one] of world.servers.entries()) one.site = sites.charAt(i)
+      world.placement = [...new Set(sites)]
+        .reverse()
+        .map((site) => ({ site, members: sites.split(site).length - 1 }))
+      keepServing(world, Math.max(3, sites.length - 1))
+      settle(world)
+      checkSites(world)
+    }
+  })
+
+  test('survives a rolling restart, by rotations alone', () => {
+    const world = started('aabb', 4, 'a:2,b:2')
+    for (const { id } of world.servers) {
+      stop(world, id)
+      start(world, id)
+      expect(sitesOf(world, world.chains.get(C0)?.config).join('')).toBe('aabb')
+    }
+    expect(world.counts['join']).toBe(4)
+  })
+
+  test('survives a drain, whose replacement comes from the same site', () => {
+    const world = started('aabba', 3, 'a:2,b:1')
+    keepServing(world, 3)
+    world.drains.set(asServerId('n1'), 'once-replaced')
+    settle(world)
+    expect(membersOf(world)).toBe('n5 n2 n3')
+  })
+
+  test('survives move-head: the old head joins again, and the only copy in the other site stays', () => {
+    const world = started('aaba', 3, 'a:2,b:1')
+    keepServing(world, 2)
+    world.heads.set(C0, asServerId('n2'))
+    settle(world)
+    expect(membersOf(world)).toBe('n2 n1 n3')
+    world.heads.set(C0, asServerId('n3'))
+    settle(world)
+    expect([membersOf(world), world.heads.size]).toEqual(['n2 n1 n3', 0])
+  })
+
+  test('survives balancing', () => {
+    const world = started('aabb', 3, 'a:2,b:1', 4)
+    stop(world, 'n4')
+    start(world, 'n4')
+    world.balance = true
+    settle(world)
+    expect(world.balance).toBe(false)
+    expect([...world.chains.keys()].filter((chain) => membersOf(world, chain)?.endsWith('n4'))).toHaveLength(
+      2,
+    )
+    checkSites(world)
+  })
+})
+
+describe('a lost site', () => {
+  test('is replaced from the other sites, and gets its members and the head back', () => {
+    const world = started('aabbb', 3, 'a:2,b:1')
+    stop(world, 'n1', 'n2')
+    expect(sitesOf(world, world.chains.get(C0)?.config).join('')).toBe('bbb')
+    keepServing(world, 3)
+    start(world, 'n1', 'n2')
+    checkSites(world)
+  })
+
+  test('is named for the operator', () => {
+    const servers = ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' }))
+    const sketch = view({ servers, chain: config(5, 'n1 n2 n3') })
+    const options = { ...sketch.options, placement: placed('a:2,b:1') }
+    const limits = { protocolVersionMax: 0 }
+    expect(plan({ ...sketch, options }, newPlannerState(limits)).misplaced[0]?.reason).toMatch(
+      /^c0 has 0 of 1 members in site b: start a server with --site b/,
+    )
+  })
+})
+
+test.each(['', 'a', 'a:0', 'a:1,a:2', 'a:1,', ':1', 'a b:1', 'a:1.5', 'a:-1'])(
+  '"%s" is no placement',
+  (text) => {
+    expect(placementFromText(text)).toBeNull()
+  },
+)
