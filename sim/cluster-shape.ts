@@ -3,6 +3,7 @@ import type { Replication } from '../protocol/replication.ts'
 import type { Environment } from './faults/plan.ts'
 import { SSD } from './kernel/disk.ts'
 import { LAN } from './kernel/network-model.ts'
+import type { Sites } from './sites.ts'
 
 /** The parts of a simulated cluster, and the behaviour of its clients. */
 export interface ClusterShape {
@@ -12,6 +13,8 @@ export interface ClusterShape {
   readonly serversMax: number
   readonly chains: number
   readonly replicationFactor: number
+  /** Absent: no server has a site, and all processes are near each other. */
+  readonly sites?: Sites
   readonly clients: number
   readonly durability: Durability
   readonly replication: Replication

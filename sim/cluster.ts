@@ -37,6 +37,7 @@ import type { SimulationFailure } from './result.ts'
 import { RuleViolation } from './rules/violation.ts'
 import type { ServerExtension } from './server/extension.ts'
 import { CLUSTER_ID, SimDataServer } from './server/sim-data-server.ts'
+import { distanceIn, isInOrder, siteOf } from './sites.ts'
 import { ZnodeRun, ZnodeWorkload } from './znode-client/znode-workload.ts'
 
 const TICK_MS = 50
@@ -158,7 +159,13 @@ export class SimCluster extends World {
     super({
       ...options,
       iterationUs: shape.iterationUs,
-      network: { latencyUs, slowShare: slowMessageShare, breakAfterUs, dialTimeoutUs: 1_000_000 },
+      network: {
+        latencyUs,
+        slowShare: slowMessageShare,
+        breakAfterUs,
+        dialTimeoutUs: 1_000_000,
+        ...(shape.sites && { distanceUs: distanceIn(shape.sites) }),
+      },
     })
     this.shape = shape
     this.#options = options
@@ -197,7 +204,14 @@ export class SimCluster extends World {
   get options(): Omit<ClusterOptions, 'clusterId'> {
     const { chains, replicationFactor, durability, replication, sessionTimeoutMs } = this.shape
     // A cluster has at least one chain. If there are no data servers, that chain never gets members.
-    return { chainCount: Math.max(1, chains), replicationFactor, durability, replication, sessionTimeoutMs }
+    return {
+      chainCount: Math.max(1, chains),
+      ...(this.shape.sites && { placement: this.shape.sites.placement }),
+      replicationFactor,
+      durability,
+      replication,
+      sessionTimeoutMs,
+    }
   }
 
   /** @throws {RangeError} there is no server of this name. */
@@ -244,6 +258,7 @@ export class SimCluster extends World {
       sessionTimeoutMs: this.shape.followsTimeout ? null : sessionTimeoutMs,
       durability,
       codec,
+      ...(this.shape.sites && { site: siteOf(this.shape.sites, process.name) }),
       extend: this.#options.extend,
       trustsClients: this.shape.cachingClients > 0 && this.shape.trustedCaches,
       ...(this.copies === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
@@ -414,6 +429,12 @@ export class SimCluster extends World {
       if (this.copies !== null) return this.copies.isWhole(chain, config, wanted)
       return isFormed(config, wanted, (name) => this.server(name).replicas?.get(chain) ?? null)
     })
+  }
+
+  /** Whether every chain has its sites in order. */
+  get hasSitesInOrder(): boolean {
+    const { sites } = this.shape
+    return sites === undefined || this.chains.every((chain) => isInOrder(sites, this.config(chain)))
   }
 
   /** Whether all orders to move slots and to remove chains were carried out. */

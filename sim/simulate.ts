@@ -15,6 +15,7 @@ import { Rng } from './kernel/rng.ts'
 import { Trace, type TraceReader } from './kernel/trace.ts'
 import { drawProxies, REDIS_CLIENTS, RedisRun, withRedis } from './redis/redis-run.ts'
 import type { RedisResult, SimulationFailure, SimulationResult } from './result.ts'
+import { drawSites } from './sites.ts'
 
 export interface SimulationOptions {
   readonly seed: number
@@ -65,7 +66,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const rng = new Rng(options.seed)
   const usesRedis = hasRedis(rng, options)
   const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
-  const shape = draw(rng.fork('shape'), options)
+  const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
   const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENTS : 0)
   const isProxy = drawProxies(rng.fork('proxies'))
   const cluster = new SimCluster({
@@ -137,6 +138,14 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     ...drawReplication(rng, servers, options),
     ...options.shape,
   }
+}
+
+/** Share of the runs in which the servers are in several sites, unless the caller has specified the cluster. */
+const SITES_SHARE = 0.15
+
+function withSites(rng: Rng, shape: ClusterShape, options: SimulationOptions): ClusterShape {
+  if (isDescribed(options) || shape.servers === 0 || !rng.chance(SITES_SHARE)) return shape
+  return { ...shape, sites: drawSites(rng, shape.replicationFactor) }
 }
 
 /**
@@ -304,7 +313,7 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   nemesis.heal()
   redis?.onHealed()
   for (const workload of cluster.workloads) workload.rest(REST_MS)
-  const isWell = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
+  const isWell = () => nemesis.healed && cluster.isWhole && cluster.hasSitesInOrder && cluster.slotsRest
   // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
   // ordered.
   const orders = plan.actions.filter(

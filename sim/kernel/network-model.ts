@@ -13,6 +13,8 @@ export interface NetworkModel {
   readonly breakAfterUs: readonly [number, number]
   /** A dial to a host that does not answer fails after this time. */
   readonly dialTimeoutUs: number
+  /** The time that a message between two processes takes longer, because they are far apart. Default: 0. */
+  readonly distanceUs?: (a: string, b: string) => number
   /** If absent, messages cost nothing but their latency. */
   readonly prices?: MessagePrices
 }

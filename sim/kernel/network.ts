@@ -142,6 +142,10 @@ export class Network {
   // Connections use the following methods.
 
   latencyUs(a: string, b: string): number {
+    return this.#localLatencyUs(a, b) + (this.model.distanceUs?.(a, b) ?? 0)
+  }
+
+  #localLatencyUs(a: string, b: string): number {
     const [from, to] = this.model.latencyUs
     let us = from + this.#rng.fraction() * (to - from)
     if (this.#rng.chance(this.model.slowShare)) us *= 1 + 9 * this.#rng.fraction()

@@ -57,6 +57,8 @@ interface SimDataServerOptions {
   readonly coordinators: readonly string[]
   /** The cluster whose data it holds. Default: `CLUSTER_ID`. */
   readonly clusterId?: string
+  /** Its data centre. Default: none. */
+  readonly site?: string
   /** The session timeout, or null to use the cluster's setting. */
   readonly sessionTimeoutMs: number | null
   /**
@@ -320,6 +322,7 @@ export class SimDataServer {
         port: 1,
         httpPort: 1,
         zone: 'zone',
+        ...(this.#options.site !== undefined && { site: this.#options.site }),
         dataId: `${this.id}-${this.#directories}`,
         ...this.#extension?.registration,
       },
