@@ -12,6 +12,7 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   chains: [1, SLOT_COUNT],
   replicas: [1, 100],
   'session-timeout': [100, 3_600_000],
+  'silence-timeout': [300, 3_600_000],
   'coordinator-tick': [0, 60_000],
   'join-rate': [1, 100],
   cities: [1, Number.POSITIVE_INFINITY],

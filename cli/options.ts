@@ -2,7 +2,7 @@
 
 import type { InferredOptionTypes } from 'yargs'
 import { addressIn } from '../protocol/address.ts'
-import { DURABILITIES } from '../protocol/cluster.ts'
+import { DURABILITIES, SILENCE_MS } from '../protocol/cluster.ts'
 import { REPLICATIONS } from '../protocol/replication.ts'
 import type { Address } from '../protocol/transport.ts'
 import { numberOr, text, textOr } from './option-kinds.ts'
@@ -92,6 +92,10 @@ export const clusterShapeOptions = {
     2000,
     'Milliseconds after which a silent manager is considered dead. For a new cluster, also those for data servers; `catenary settings` changes them later',
   ),
+  'silence-timeout': numberOr(
+    SILENCE_MS,
+    'For a new cluster: milliseconds after which a member that does not answer the others leaves its chains',
+  ),
 } as const
 
 /** @throws if the options contradict each other. */
@@ -103,6 +107,7 @@ export function clusterShapeOf(args: InferredOptionTypes<typeof clusterShapeOpti
     replication: args.replication,
     durability: args.durability,
     sessionTimeoutMs: args['session-timeout'],
+    silenceMs: args['silence-timeout'],
   }
   checkPlacement(shape)
   return shape

@@ -32,6 +32,12 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} has failed
           action: Follow "Disk full or failing" in docs/OPERATIONS.md.
+      - alert: CatenaryDiskHung
+        expr: catenary_disk_hung == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of {{ $labels.instance }} hangs
+          action: Follow "Disk full or failing" in docs/OPERATIONS.md.
       - alert: CatenaryDiskFull
         expr: catenary_disk_full == 1
         labels: { severity: critical }

@@ -45,6 +45,11 @@ export interface ClusterOptions {
    */
   readonly sessionTimeoutMs: number
   /**
+   * A server reports another one as silent if it has heard nothing from it for this many milliseconds, plus
+   * some round trips. Read it with `silenceOf`.
+   */
+  readonly silenceMs?: number
+  /**
    * How many times an operator has recovered the cluster on a new set of coordinators. A server ignores
    * coordinators that report a lower generation than it knows, because they belong to an abandoned set.
    * Absent means 0.
@@ -67,6 +72,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
   durability: v.picklist(DURABILITIES),
   replication: v.optional(v.picklist(REPLICATIONS), 'craq'),
   sessionTimeoutMs: count,
+  silenceMs: ifValid(positiveCount),
   autoBalance: ifValid(v.literal(true)),
   unwantedChains: ifValid(validItems(v.pipe(v.string(), v.transform(asChainId)))),
   chainReplicas: ifValid(v.pipe(validByName(positiveCount), v.minEntries(1))),
@@ -75,6 +81,11 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
   revision: ifValid(positiveCount),
   replaced: ifValid(v.string()),
 })
+
+export const SILENCE_MS = 500
+
+/** The cluster's time of silence, in milliseconds. */
+export const silenceOf = ({ silenceMs = SILENCE_MS }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
 
 /** Number of members that this chain should have now. */
 export const membersWanted = (

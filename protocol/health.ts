@@ -1,4 +1,6 @@
+import * as v from 'valibot'
 import type { Incarnation, ServerId } from './ids.ts'
+import { incarnation, type Schema, serverId, validByName } from './json.ts'
 
 /** What a server has measured on its link to one other server. */
 export interface LinkHealth {
@@ -6,7 +8,8 @@ export interface LinkHealth {
   readonly incarnation: Incarnation
   /**
    * - `answers`: the other server answers probes.
-   * - `silent`: it has answered none for the cluster's time of silence.
+   * - `silent`: it has answered none, and has sent nothing else, for the cluster's time of silence. Or it
+   *   says the same about this server.
    * - `refuses`: its connection was reset and a new one was refused, so its process is gone.
    */
   readonly state: 'answers' | 'silent' | 'refuses'
@@ -23,13 +26,39 @@ export interface LinkHealth {
 export interface HealthReport {
   readonly server: ServerId
   readonly incarnation: Incarnation
-  /** The typical duration of recent syncs in milliseconds, or the age of a running one if that is more. */
+  /**
+   * The typical duration of recent syncs in milliseconds, or the age of a running one if that is more. It is
+   * 0 unless the durability is `sync`, because no write waits for a sync then.
+   */
   readonly syncMs: number
   /** Whether a sync has run for so long that the disk counts as hung. */
   readonly isDiskHung: boolean
   /** The typical lag of the event loop in milliseconds, counted only while the process uses little CPU. */
   readonly lagMs: number
-  /** Whether the process uses most of a core. Its syncs and round trips then show its load, and no fault. */
+  /**
+   * Whether the process uses over a quarter of a core. Its syncs and round trips then show its load, and no
+   * fault.
+   */
   readonly isBusy: boolean
+  /** The links that have been measured. A missing one is unknown. */
   readonly links: Readonly<Record<ServerId, LinkHealth>>
 }
+
+const duration = v.pipe(v.number(), v.finite(), v.minValue(0))
+
+export const healthSchema: Schema<HealthReport> = v.object({
+  server: serverId,
+  incarnation,
+  syncMs: duration,
+  isDiskHung: v.boolean(),
+  lagMs: duration,
+  isBusy: v.boolean(),
+  links: validByName(
+    v.object({
+      incarnation,
+      state: v.picklist(['answers', 'silent', 'refuses']),
+      roundTripMs: duration,
+      shortestMs: duration,
+    }),
+  ),
+})

@@ -1,8 +1,8 @@
 /** All messages between data servers. */
 import type { ChainMessage } from './chain-messages.ts'
-import { asChainId } from './ids.ts'
+import { asChainId, type Incarnation, type Millis } from './ids.ts'
 
-export type PeerMessage = ReplicaMessage | PubSubMessage
+export type PeerMessage = ReplicaMessage | PubSubMessage | Probe | ProbeReply
 
 /**
  * A message between two replicas of the same shard. The server delivers it to the replica without
@@ -30,8 +30,35 @@ export interface PubSubMessage {
   readonly payload: Uint8Array
 }
 
+/**
+ * Asks another server for a sign of life, and measures the round trip (docs/architecture/health.md). It
+ * belongs to no chain.
+ */
+export interface Probe {
+  readonly type: 'probe'
+  /** The time on the clock of the server that sends the probe. The receiver only repeats it. */
+  readonly sentAt: Millis
+  /** Whether the probe had to wait behind bulk data. Its round trip then says nothing about the link. */
+  readonly wasQueued: boolean
+  /** Whether the receiver is silent to the sender. So both ends learn of a cut in one direction. */
+  readonly isUnheard: boolean
+}
+
+export interface ProbeReply {
+  readonly type: 'probe-reply'
+  /** The probe's own `sentAt`. */
+  readonly sentAt: Millis
+  /** Whether the probe or this reply had to wait behind bulk data. */
+  readonly wasQueued: boolean
+  /** The incarnation of the server that answers. */
+  readonly incarnation: Incarnation
+}
+
 /** The chain id of a message that belongs to no chain, such as `pubsub`. */
 export const NO_CHAIN = asChainId('')
 
 export const isChainMessage = (message: PeerMessage): message is ChainMessage =>
-  message.type !== 'encoded' && message.type !== 'pubsub'
+  message.type !== 'encoded' && message.type !== 'pubsub' && !isProbe(message)
+
+export const isProbe = (message: PeerMessage): message is Probe | ProbeReply =>
+  message.type === 'probe' || message.type === 'probe-reply'

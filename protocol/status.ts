@@ -4,9 +4,11 @@
  *
  * A field that a later release adds must be optional, so that newer tools can still read older servers.
  */
+
 import * as v from 'valibot'
 import { chainConfigSchema, joinerSchema, memberSchema } from './chain-config.ts'
 import { clusterOptionsSchema, DURABILITIES } from './cluster.ts'
+import { healthSchema } from './health.ts'
 import { chainId, incarnation, type Parsed, port, serverId } from './json.ts'
 
 const number = v.number()
@@ -164,6 +166,9 @@ export const dataServerStatusSchema = v.object({
   unsyncedRecords: number,
   disk: v.nullable(diskSchema),
   isFull: flag,
+
+  /** What the server has measured about its disk, its event loop and its links. */
+  health: optional(healthSchema),
 
   // The server's load.
   pendingRequests: number,

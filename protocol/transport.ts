@@ -51,6 +51,11 @@ export interface Transport {
    */
   waitingBytes(to: string): number
   /**
+   * Returns how many bytes have arrived over the present connection from a peer that has dialled us,
+   * including those of an incomplete payload. Absent if the transport cannot tell.
+   */
+  receivedBytes?(from: string): number
+  /**
    * Returns the protocol version agreed with a peer. Until the peer's versions are known, it is the oldest
    * version of this build.
    */

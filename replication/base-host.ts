@@ -90,7 +90,6 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   #isTouched = false
   /** Whether background work was postponed to the next iteration. */
   #isPostponed = false
-  #ticksSinceRead = 0
 
   constructor(options: HostOptions, messages: Messages<Message>) {
     this.chain = options.chain
@@ -112,17 +111,11 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     return this.store.keyCount
   }
 
-  get hasReaders(): boolean {
-    return this.#ticksSinceRead < 2
-  }
-
   setClock(nowMs: Millis, wallMs: Millis): void {
     this.run({ type: 'clock', nowMs, wallMs })
   }
 
   step(event: ProtocolEvent<Message> | OwnEvent): void {
-    if (event.type === 'tick') this.#ticksSinceRead++
-    else if (event.type === 'read') this.noteReader()
     this.run(event)
     this.#touch()
   }
@@ -211,14 +204,6 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   mayWork(): boolean {
     this.#isPostponed = !this.server.iteration.hasTime
     return !this.#isPostponed
-  }
-
-  /**
-   * Notes that clients are reading through this replica: a read has arrived, or another replica has sent a
-   * version query for its own reads.
-   */
-  protected noteReader(): void {
-    this.#ticksSinceRead = 0
   }
 
   /** Writes one line to the operator's log. */

@@ -18,7 +18,7 @@ import {
   type ReplicaReport,
   type ServerRegistration,
 } from '../protocol/cluster.ts'
-import type { HealthReport } from '../protocol/health.ts'
+import { type HealthReport, healthSchema } from '../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, isNodeId, type ServerId } from '../protocol/ids.ts'
 import {
   chainId,
@@ -168,25 +168,6 @@ const reportSchema: Schema<ReplicaReport> = lenientObject({
 
 /** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
 export const reportFromJson = (json: string): ReplicaReport | null => parseJson(reportSchema, json)
-
-const duration = v.pipe(v.number(), v.finite(), v.minValue(0))
-
-const healthSchema: Schema<HealthReport> = v.object({
-  server: anyServer,
-  incarnation,
-  syncMs: duration,
-  isDiskHung: v.boolean(),
-  lagMs: duration,
-  isBusy: v.boolean(),
-  links: validByName(
-    v.object({
-      incarnation,
-      state: v.picklist(['answers', 'silent', 'refuses']),
-      roundTripMs: duration,
-      shortestMs: duration,
-    }),
-  ),
-})
 
 /** Parses `/catenary/health/<server>`. Returns null if it is not a valid report. */
 export const healthFromJson = (json: string): HealthReport | null => parseJson(healthSchema, json)

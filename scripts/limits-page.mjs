@@ -36,6 +36,10 @@ const SECTIONS = {
     ['chain', 'stallMs', 'the silence after which a neighbour is reported as suspect'],
     ['server', 'OVERLAY_BYTES_MAX', 'changes that wait for the disk of the store'],
   ],
+  'The health of a server': [
+    ['protocol', 'SILENCE_MS', 'the silence after which another server is reported, plus four round trips'],
+    ['server', 'hungMs', 'the age of a sync at which the disk counts as hung'],
+  ],
   'The native protocol': [
     ['protocol', 'frameBytesMax', 'the payload of a frame'],
     ['protocol', 'queueBytesMax', 'data that waits for one peer'],

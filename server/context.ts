@@ -1,6 +1,7 @@
 import type { ChainLimits } from '../chain/limits.ts'
 import type { ProgramRunner } from '../chain/programs/programs.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
+import type { HealthReport } from '../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
@@ -8,6 +9,8 @@ import type { Delegations } from './clients/delegations.ts'
 import type { LocalCalls } from './clients/local-calls.ts'
 import type { NativeListener } from './clients/native-listener.ts'
 import type { ClusterView } from './cluster-view.ts'
+import type { HealthMonitor } from './health/health-monitor.ts'
+import type { ConfigIntake } from './hosting/config-intake.ts'
 import type { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { LinkShares } from './hosting/link-shares.ts'
 import type { ReplicationProtocol } from './hosting/replica-host.ts'
@@ -40,6 +43,10 @@ export interface ServerContext {
   readonly scheduler: Scheduler
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
+  /** Stores each configuration before a replica obeys it. */
+  readonly configs: ConfigIntake
+  /** Measures the disk, the event loop and the links to other servers, for the manager. */
+  readonly health: HealthMonitor
   /** Limits the bytes that all chains together have in flight to another server. */
   readonly shares: LinkShares
   /** Decodes what servers and native clients send. */
@@ -92,6 +99,12 @@ export interface DataServerOptions {
   readonly rests?: boolean
   /** Called with each report of a replica for the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
+  /**
+   * Called with a health report that says something new. If absent, the server sends no probes.
+   *
+   * @returns false if the report cannot be published yet. It is then offered again at the next tick.
+   */
+  readonly onHealth?: (report: HealthReport) => boolean
   /** Called when a message arrives from a server that the coordinators have not announced. */
   readonly onUnknownServer?: (server: ServerId) => void
   /** The disk has failed, and this server has left every chain. */

@@ -3,6 +3,7 @@
  * server's parts, and passes updates from the coordinators to them. Clock, disk and network come through
  * ports: `openDataServer` provides real ones, and the simulator virtual ones.
  */
+
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
@@ -16,6 +17,8 @@ import { LocalCalls } from './clients/local-calls.ts'
 import { NativeListener } from './clients/native-listener.ts'
 import { ClusterView } from './cluster-view.ts'
 import type { DataServerOptions, ServerContext } from './context.ts'
+import { HealthMonitor } from './health/health-monitor.ts'
+import { ConfigIntake } from './hosting/config-intake.ts'
 import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import { LinkShares } from './hosting/link-shares.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
@@ -37,6 +40,8 @@ export class DataServer implements ServerContext {
   readonly iteration: Iteration
   readonly scheduler: Scheduler
   readonly replicas: HostedReplicas
+  readonly configs: ConfigIntake
+  readonly health: HealthMonitor
   readonly shares: LinkShares
   readonly incoming: Incoming
   readonly outgoing: Outgoing
@@ -74,6 +79,8 @@ export class DataServer implements ServerContext {
       beforeWork: () => this.tellTime(),
     })
     this.replicas = new HostedReplicas(this)
+    this.configs = new ConfigIntake(this)
+    this.health = new HealthMonitor(this)
     this.shares = new LinkShares(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
     this.incoming = new Incoming(this)
     this.outgoing = new Outgoing((bytes) => this.scheduler.spendBytes(bytes))
@@ -83,7 +90,7 @@ export class DataServer implements ServerContext {
     this.delegations = new Delegations(this)
     const { wal, writer, records } = ports.openWal({
       onDurable: () => this.replicas.confirmDurable(),
-      mayBlock: () => !this.replicas.haveReaders,
+      beginSync: () => this.health.beginSync(),
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal
@@ -107,6 +114,7 @@ export class DataServer implements ServerContext {
     if (this.#isClosed) return
     this.loseSession()
     this.incoming.close()
+    this.configs.close()
     this.iteration.endLast()
     this.#isClosed = true
     await this.outgoing.carrier.close()
@@ -121,8 +129,13 @@ export class DataServer implements ServerContext {
     this.native.times.arrived(nowMs)
   }
 
-  /** Handles a broken link to a server or client. Messages in flight may be lost. */
-  onDown(peer: string): void {
+  /**
+   * Handles a broken link to a server or client. Messages in flight may be lost.
+   *
+   * @param isRefused - whether nobody listens at the peer's address.
+   */
+  onDown(peer: string, isRefused = false): void {
+    this.health.onDown(asServerId(peer), isRefused)
     this.incoming.onDown(peer)
     this.native.onClientDown(peer)
     this.replicas.stepAll({ type: 'peer-down', server: asServerId(peer) })
@@ -131,6 +144,7 @@ export class DataServer implements ServerContext {
   failStorage(error: Error): void {
     if (this.#storageError !== null || this.#isClosed) return
     this.#storageError = error
+    this.configs.close()
     this.ports.logger.error({ err: error }, 'the disk failed: leaving every chain')
     this.replicas.stepAll({ type: 'storage-failed', reason: error.message })
     this.options.onStorageFailed(error)
@@ -141,14 +155,20 @@ export class DataServer implements ServerContext {
 
   learnConfig(config: ChainConfig, reason: string | null = null): Promise<void> {
     if (this.#storageError !== null) return DONE
-    this.view.learnConfig(config)
-    this.iteration.schedule() // requests may have waited for this configuration
-    this.replicas.adopt(config, reason)
-    return DONE
+    return this.configs.take(config, () => {
+      this.view.learnConfig(config)
+      this.iteration.schedule() // requests may have waited for this configuration
+      this.replicas.adopt(config, reason)
+    })
+  }
+
+  learnRegistered(servers: readonly string[]): void {
+    this.health.learnRegistered(servers)
   }
 
   learnServer(registration: ServerRegistration): void {
     const { server, host, port } = registration
+    this.health.learnIncarnation(server, registration.incarnation)
     if (!this.view.learnServer(registration) || server === this.id) return
     this.native.mapHolders.onAddressesChanged()
     this.outgoing.carrier.setAddress(server, { host, port })
@@ -226,6 +246,7 @@ export class DataServer implements ServerContext {
       disk: this.ports.disk?.() ?? null,
       isFull: this.isFull,
       storage: this.#storageError === null ? 'ok' : this.#storageError.message,
+      health: this.health.report,
       ...this.ports.resources(),
       cluster: this.ports.memory?.options ?? null,
       configurations: this.view.newestConfigs,

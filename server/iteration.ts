@@ -25,6 +25,7 @@ export class Iteration {
   #isOver = false
   #flushingSinceMs = 0
   #ticker: Timer | null = null
+  #tickMs = 0
   #idleTicks = 0
 
   constructor(server: ServerContext) {
@@ -132,11 +133,13 @@ export class Iteration {
   #tickEvery(factor: number): void {
     const { options, ports } = this.#server
     this.#ticker?.cancel()
-    this.#ticker = ports.timers.every(factor * (options.tickMs ?? options.protocol.tickMs), this.#onTick)
+    this.#tickMs = factor * (options.tickMs ?? options.protocol.tickMs)
+    this.#ticker = ports.timers.every(this.#tickMs, this.#onTick)
   }
 
   readonly #onTick = (): void => {
-    const { options, log, replicas, native } = this.#server
+    const { options, log, replicas, native, health } = this.#server
+    const stepMs = this.#tickMs
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
     if (native.mapHolders.tick()) this.schedule()
@@ -144,6 +147,7 @@ export class Iteration {
     replicas.stepAll({ type: 'tick' })
     if (options.rests === false || !replicas.areIdle) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)
+    health.onTick(stepMs, this.#tickMs)
   }
 
   get #isResting(): boolean {

@@ -42,12 +42,21 @@ export interface DataServerPorts {
   deleteStore(chain: ChainId): void
   /** Describes the disk that holds all data. Absent: there is always room. */
   disk?(): DiskSpace
+  /** Writes and syncs a few bytes in the background, to test the disk. Absent: the disk is not probed. */
+  probeDisk?(onEnded: () => void): void
+  /** Whether any store is writing to the disk. Default: false. */
+  isStoreWriting?(): boolean
+  /** The CPU time that this process has used so far, in milliseconds. Default: none. */
+  cpuMs?(): number
   /** Stores on disk what this server knows about the cluster. If absent, nothing is stored. */
   readonly memory?: {
     readonly options: ClusterOptions | null
     readonly configurations: readonly ChainConfig[]
-    /** Stores a configuration, which is durable on return. @throws if the disk fails. */
-    learn(config: ChainConfig): void
+    /**
+     * Stores a configuration in the background, after all earlier ones. `onStored` is called when it is
+     * durable, never synchronously, and not at all if the disk fails.
+     */
+    learn(config: ChainConfig, onStored: () => void): void
     /** Whether this server has ever allowed a client to answer reads from its cache (a delegation). */
     readonly delegated: boolean
     /** Sets `delegated`, which is durable on return. @throws if the disk fails. */
@@ -75,11 +84,8 @@ export interface Traffic {
 
 export interface WalEvents {
   onDurable(): void
-  /**
-   * Whether the log may sync a fast disk directly on the main thread. That blocks the thread, so it is
-   * allowed only when no request would be delayed. Default: false.
-   */
-  mayBlock?(): boolean
+  /** Called when a sync begins. @returns the function to call when it has ended. */
+  beginSync(): () => void
   /** The disk has failed, so nothing more becomes durable. */
   onFailure(error: Error): void
 }
@@ -137,6 +143,8 @@ export interface Carrier {
   toClient(to: string, messages: readonly ServerMessage[]): boolean
   /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
   waitingBytes?(to: string): number
+  /** Returns how many bytes have arrived from this server. Absent: payloads always arrive in one piece. */
+  receivedBytes?(from: ServerId): number
   /** Pauses or resumes reading from a client. Absent if the network has no backpressure. */
   setPaused?(client: string, isPaused: boolean): void
   /** Breaks the link with a client that has sent something wrong, or too much. */

@@ -132,6 +132,10 @@ class TcpTransport extends TcpDialTransport implements ListeningTransport {
     return (this.links.get(to) ?? this.#inbound.get(to)?.connection)?.waitingBytes ?? 0
   }
 
+  receivedBytes(from: string): number {
+    return this.#inbound.get(from)?.socket.bytesRead ?? 0
+  }
+
   override versionOf(peer: string): number {
     if (this.links.has(peer)) return super.versionOf(peer)
     return this.agreedWith(this.#inbound.get(peer)?.connection.hello?.versions ?? null)

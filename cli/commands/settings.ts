@@ -1,7 +1,7 @@
 import { shortSites } from '../../coordinator/manager/sites.ts'
 import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
 import { serversOf } from '../../protocol/chain-config.ts'
-import { type ClusterOptions, DURABILITIES } from '../../protocol/cluster.ts'
+import { type ClusterOptions, DURABILITIES, silenceOf } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { type ClusterTree, readClusterTree } from '../cluster-tree.ts'
@@ -26,6 +26,7 @@ export const settingsCommand = command({
       describe: 'Where a write has to be at each member before it is acknowledged',
     },
     'session-timeout': number('Milliseconds after which a silent data server is considered dead'),
+    'silence-timeout': number('Milliseconds after which a member that does not answer the others leaves'),
     replicas: number('Number of members of each chain, as catenary scale changes it'),
     placement: text(
       'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
@@ -48,6 +49,7 @@ export const settingsCommand = command({
   epilogue: [
     'replicas, placement and auto-balance: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from the moment at which its registration has moved to a new session; this command waits for that. A server that was started with --session-timeout keeps its own.',
+    'silence-timeout: at each server as soon as it hears of the change. Four round trips are added to it.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
   handler: async (args) => {
@@ -58,6 +60,7 @@ export const settingsCommand = command({
       const change: Partial<ClusterOptions> = {
         ...(durability !== undefined && { durability }),
         ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
+        ...(args['silence-timeout'] !== undefined && { silenceMs: args['silence-timeout'] }),
         ...(replicas !== undefined && withReplicas(before.options, replicas, undefined)),
         ...(placement !== undefined && { placement }),
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
@@ -122,6 +125,7 @@ export function settingsText(tree: ClusterTree): string {
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
       ['durability', durability, notYetDurable(tree) ?? ''],
       ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, timeoutRemarks(tree)],
+      ['silence-timeout', `${silenceOf(tree.options)} ms`, ''],
     ],
   )
 }

@@ -19,7 +19,7 @@ import {
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { CHAIN_MESSAGES_MAX, CONFIG_BYTES_MAX } from '../limits.ts'
-import { isChainMessage, type PeerMessage } from '../peer-messages.ts'
+import { isChainMessage, isProbe, type PeerMessage, type Probe, type ProbeReply } from '../peer-messages.ts'
 import { endMessage } from './added-fields.ts'
 import {
   readKey,
@@ -72,6 +72,8 @@ const KIND = {
   'expiry-query': 18,
   'expiry-verdict': 19,
   pubsub: 20,
+  probe: 30,
+  'probe-reply': 31,
 } as const satisfies Record<PeerMessage['type'], number>
 
 /**
@@ -92,6 +94,7 @@ export function encodeChainBatch(items: readonly ChainItem[]): Uint8Array {
 function writeChainItem(to: FieldWriter, { chain, message }: ChainItem): void {
   to.name(chain)
   to.byte(KIND[message.type])
+  if (isProbe(message)) return writeProbe(to, message)
   if (!isChainMessage(message)) return to.bytes(message.payload)
   to.count(message.epoch)
   writeChainMessage(to, message)
@@ -243,10 +246,24 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   to.list(message.sessions, writeSnapshotSession)
 }
 
+function writeProbe(to: FieldWriter, message: Probe | ProbeReply): void {
+  to.millis(message.sentAt)
+  to.flag(message.wasQueued)
+  if (message.type === 'probe') to.flag(message.isUnheard)
+  else to.count(message.incarnation)
+}
+
+function readProbe(reader: FieldReader, kind: number): Probe | ProbeReply {
+  const [sentAt, wasQueued] = [reader.millis(), reader.flag()]
+  if (kind === KIND.probe) return { type: 'probe', sentAt, wasQueued, isUnheard: reader.flag() }
+  return { type: 'probe-reply', sentAt, wasQueued, incarnation: asIncarnation(reader.count()) }
+}
+
 function readPeerMessage(reader: FieldReader): PeerMessage {
   const kind = reader.byte()
   if (kind === KIND.encoded) return { type: 'encoded', payload: reader.bytes() }
   if (kind === KIND.pubsub) return { type: 'pubsub', payload: reader.bytes() }
+  if (kind === KIND.probe || kind === KIND['probe-reply']) return readProbe(reader, kind)
   return readChainMessage(reader, kind)
 }
 

@@ -10,7 +10,6 @@ import { newestOf } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { Key, Seq, ServerId } from '../../protocol/ids.ts'
-import type { ReplicaMessage } from '../../protocol/peer-messages.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import type { ProtocolEvent } from '../base-host.ts'
@@ -42,11 +41,6 @@ export class ChainHost extends OutboxHost {
 
   protected stepCore(event: ReplicaEvent): void {
     step(this.replica, event, this)
-  }
-
-  override receive(from: ServerId, message: ReplicaMessage): void {
-    if (message.type === 'version-query') this.noteReader()
-    super.receive(from, message)
   }
 
   override flush(): void {

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-import { syncDirectory } from './wal/segments.ts'
+import { promisify } from 'node:util'
+import { syncDirectory, syncDirectoryAside } from './wal/segments.ts'
 
 /**
  * Replaces a file atomically, and makes it durable before returning. After a power cut, the file has either
@@ -13,21 +14,29 @@ export function writeFileAtomically(path: string, content: string): void {
   syncDirectory(dirname(path))
 }
 
+/** Replaces a file like `writeFileAtomically`, but does not block the event loop. */
+export async function writeFileAside(path: string, content: string): Promise<void> {
+  const temporary = temporaryFor(path)
+  await writeAndSyncAside(temporary, 'wx', content)
+  await fs.promises.rename(temporary, path)
+  await syncDirectoryAside(dirname(path))
+}
+
 /** A disk writes a sector whole or not at all. PostgreSQL's control file relies on that, too. */
 const SECTOR_BYTES = 512
 
 /**
- * Replaces a JSON file atomically and durably. A short text is padded with spaces to one disk sector, because
- * a disk writes a sector atomically. Later writes can then overwrite the file in place. That takes one fast
- * sync, whereas writing a new file and renaming it takes two slow ones.
+ * Replaces a JSON file atomically and durably, in the background. A short text is padded with spaces to one
+ * disk sector, because a disk writes a sector atomically. Later writes can then overwrite the file in place.
+ * That takes one fast sync, whereas writing a new file and renaming it takes two slow ones.
  */
-export function writeJsonAtomically(path: string, content: unknown): void {
+export async function writeJsonAside(path: string, content: unknown): Promise<void> {
   const json = JSON.stringify(content)
   const room = SECTOR_BYTES - 1 - Buffer.byteLength(json)
   const text = `${json}${' '.repeat(Math.max(0, room))}\n`
   if (room < 0 || fs.statSync(path, { throwIfNoEntry: false })?.size !== SECTOR_BYTES)
-    return writeFileAtomically(path, text)
-  writeAndSync(path, 'r+', text, fs.fdatasyncSync)
+    return writeFileAside(path, text)
+  await writeAndSyncAside(path, 'r+', text)
 }
 
 /**
@@ -47,17 +56,28 @@ export function createFileAtomically(path: string, content: string): boolean {
   }
 }
 
+const temporaryFor = (path: string): string => `${path}.${randomBytes(6).toString('hex')}.tmp`
+
 function writeTemporary(path: string, content: string): string {
-  const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
-  writeAndSync(temporary, 'wx', content, fs.fsyncSync)
+  const temporary = temporaryFor(path)
+  const fd = fs.openSync(temporary, 'wx')
+  try {
+    fs.writeFileSync(fd, content)
+    fs.fsyncSync(fd)
+  } finally {
+    fs.closeSync(fd)
+  }
   return temporary
 }
 
-function writeAndSync(path: string, flags: 'r+' | 'wx', content: string, sync: (fd: number) => void): void {
+/**
+ * Only the sync runs in a pool thread. The write fills the page cache, which is quicker than the handover.
+ */
+async function writeAndSyncAside(path: string, flags: 'r+' | 'wx', content: string): Promise<void> {
   const fd = fs.openSync(path, flags)
   try {
     fs.writeFileSync(fd, content)
-    sync(fd)
+    await promisify(flags === 'wx' ? fs.fsync : fs.fdatasync)(fd)
   } finally {
     fs.closeSync(fd)
   }

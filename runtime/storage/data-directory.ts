@@ -7,7 +7,7 @@ import { asIncarnation } from '../../protocol/ids.ts'
 import { ifValid, lenientObject, type Parsed, parseJsonOrThrow } from '../../protocol/json.ts'
 import type { Logger } from '../logger.ts'
 import { packageVersion } from '../package-version.ts'
-import { writeFileAtomically } from './atomic-file.ts'
+import { writeFileAside, writeFileAtomically } from './atomic-file.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
 import { closeToOthers } from './private-files.ts'
 
@@ -68,6 +68,8 @@ export interface DataDirectory {
    * durable on return.
    */
   nextIncarnation(): Incarnation
+  /** Does what `nextIncarnation` does, but does not block the event loop. Calls must not overlap. */
+  nextIncarnationAside(): Promise<Incarnation>
   /**
    * Runs a function that opens the data, and then records durably that this release used it last. The
    * directory is marked with the current format first, because the function may write.
@@ -191,11 +193,21 @@ class LockedDataDirectory implements DataDirectory {
   }
 
   nextIncarnation(): Incarnation {
+    this.#update(this.#nextIdentity())
+    return asIncarnation(this.#identity.incarnation)
+  }
+
+  async nextIncarnationAside(): Promise<Incarnation> {
+    const identity = this.#nextIdentity()
+    await writeFileAside(this.#file, identityText(identity))
+    this.#identity = identity
+    return asIncarnation(identity.incarnation)
+  }
+
+  #nextIdentity(): Identity {
     // Start from the clock, so that the incarnation number keeps increasing even if the directory was wiped
     // and the last number is lost.
-    const incarnation = Math.max(Date.now(), this.#identity.incarnation + 1)
-    this.#update({ ...this.#identity, incarnation })
-    return asIncarnation(incarnation)
+    return { ...this.#identity, incarnation: Math.max(Date.now(), this.#identity.incarnation + 1) }
   }
 
   read<Result>(read: () => Result): Result {
@@ -223,8 +235,10 @@ class LockedDataDirectory implements DataDirectory {
   }
 }
 
+const identityText = (identity: Identity): string => `${JSON.stringify(identity, null, 2)}\n`
+
 function writeIdentity(file: string, identity: Identity): void {
-  writeFileAtomically(file, `${JSON.stringify(identity, null, 2)}\n`)
+  writeFileAtomically(file, identityText(identity))
 }
 
 function readIdentity(file: string): Identity | null {

@@ -72,29 +72,23 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   adopt(config: ChainConfig, reason: string | null): void {
     const { id, view } = this.#server
     const { chain } = config
-    if (view.isRemoved(chain)) return
+    if (view.isRemoved(chain) && !this.has(chain)) return
     const hasPart = memberOf(config, id) !== null || config.joining?.server === id
     if (hasPart && !this.has(chain)) {
       if (this.isDiskFull) return this.#refuseForRoom(config)
       this.#tryOpen(chain)
     }
-    if (this.has(chain)) this.stepChain(chain, { type: 'config', config, reason })
-    else if (config.removed) this.remember(config)
+    this.stepChain(chain, { type: 'config', config, reason })
   }
 
   /**
-   * Writes a configuration that a replica has adopted to the disk. This must happen before the replica sends
-   * any message in that epoch. If the coordinators lose their data, recovery asks all members of the chain,
-   * and must find every configuration that was ever used.
+   * Notes a configuration that a replica has adopted. One that needed to be on the disk first already is (see
+   * `ConfigIntake`). Any other is written in the background.
    */
   remember(config: ChainConfig): void {
-    const server = this.#server
-    server.view.learnConfig(config) // a peer may have sent it while the coordinators are down
-    try {
-      if (server.storageError === null) server.ports.memory?.learn(config)
-    } catch (error) {
-      server.failStorage(asError(error))
-    }
+    const { view, configs } = this.#server
+    view.learnConfig(config) // a peer may have sent it while the coordinators are down
+    configs.store(config)
   }
 
   /**
@@ -291,10 +285,6 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   get areIdle(): boolean {
     return [...this.values()].every(({ isIdle }) => isIdle)
-  }
-
-  get haveReaders(): boolean {
-    return [...this.values()].some(({ hasReaders }) => hasReaders)
   }
 }
 

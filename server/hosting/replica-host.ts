@@ -77,7 +77,7 @@ export interface ReplicaHost {
   readonly store: DeferredStore
   /**
    * The configuration that clients get, or null until it is known. The epoch must grow with each change. The
-   * server writes it to the disk before it sends any message of the iteration.
+   * server stores a configuration of the manager before it gives it to a replica that has a part in it.
    */
   readonly config: ChainConfig | null
   /**
@@ -88,11 +88,6 @@ export interface ReplicaHost {
   readonly status: ReplicaStatus
   /** The number of keys that clients see; null: it is not known at present. */
   readonly keyCount: number | null
-  /**
-   * Whether a read has arrived recently. If not, the server may sync a fast disk on its main thread, because
-   * blocking that thread then delays no reader.
-   */
-  readonly hasReaders: boolean
 
   restore(records: readonly LogRecord[]): void
   /** Sets the replica's clocks. This has no other effect. */

@@ -4,14 +4,17 @@
  * recover` uses this to restore coordinators that have lost their data. A server also starts from it when no
  * coordinator answers.
  */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { endWithBug } from '../../client/node-bug.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
+import { asError } from '../../runtime/as-error.ts'
 import { chainFromJson, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
-import { writeFileAtomically, writeJsonAtomically } from '../../runtime/storage/atomic-file.ts'
-import { syncDirectory } from '../../runtime/storage/wal/segments.ts'
+import { writeFileAside, writeFileAtomically, writeJsonAside } from '../../runtime/storage/atomic-file.ts'
+import { syncDirectoryAside } from '../../runtime/storage/wal/segments.ts'
 
 const OPTIONS = 'cluster.json'
 const CONFIGURATIONS = 'configurations'
@@ -21,6 +24,11 @@ export class ClusterMemory {
   readonly #directory: string
   readonly #chains = new Map<ChainId, ChainConfig>()
   #options: ClusterOptions | null = null
+  /** The writes run in the background, one after the other. None runs after one has failed. */
+  #writes: Promise<void> = Promise.resolve()
+  #failure: Error | null = null
+  /** Called once if a write in the background fails. */
+  onFailure: (error: Error) => void = () => {}
   /** Called after every change of the options. */
   onOptions: (options: ClusterOptions) => void = () => {}
   /** Whether this server has ever granted a delegation, in this or an earlier incarnation. */
@@ -55,11 +63,11 @@ export class ClusterMemory {
     return [...this.#chains.values()]
   }
 
-  /** Stores the options. They are durable on return. */
+  /** Stores the options. They apply at once, and are durable before any later configuration is. */
   learnOptions(options: ClusterOptions): void {
     const json = JSON.stringify(options)
     if (json === JSON.stringify(this.#options)) return
-    writeFileAtomically(join(this.#directory, OPTIONS), `${json}\n`)
+    this.#write(() => writeFileAside(join(this.#directory, OPTIONS), `${json}\n`))
     this.#options = options
     this.onOptions(options)
   }
@@ -71,16 +79,33 @@ export class ClusterMemory {
     this.delegated = true
   }
 
-  /**
-   * Stores a configuration if it is the newest of its chain. It is durable on return, so it is on the disk
-   * before this server sends any message in that epoch.
-   */
-  learn(config: ChainConfig): void {
+  /** Stores a configuration if it is the newest of its chain, and calls `onStored` when that is durable. */
+  learn(config: ChainConfig, onStored: () => void = () => {}): void {
     const { chain, epoch } = config
-    if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
     const directory = join(this.#directory, CONFIGURATIONS)
-    if (mkdirSync(directory, { recursive: true }) !== undefined) syncDirectory(this.#directory)
-    writeJsonAtomically(join(directory, `${chain}.json`), config)
-    this.#chains.set(chain, config)
+    this.#write(async () => {
+      if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
+      if (mkdirSync(directory, { recursive: true }) !== undefined) await syncDirectoryAside(this.#directory)
+      await writeJsonAside(join(directory, `${chain}.json`), config)
+      this.#chains.set(chain, config)
+    }, onStored)
+  }
+
+  /** Resolves when everything so far is durable. @throws if a write has failed. */
+  async flush(): Promise<void> {
+    await this.#writes
+    if (this.#failure !== null) throw this.#failure
+  }
+
+  #write(write: () => Promise<void>, onWritten: () => void = () => {}): void {
+    this.#writes = this.#writes
+      .then(async () => {
+        if (this.#failure !== null) return
+        await write().then(onWritten, (error) => {
+          this.#failure = asError(error)
+          this.onFailure(this.#failure)
+        })
+      })
+      .catch(endWithBug)
   }
 }

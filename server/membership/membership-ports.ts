@@ -43,8 +43,10 @@ export interface MembershipServer {
   /** Handles the loss of the coordinator session. The server must stop serving before this returns. */
   loseSession(): void
   beginIncarnation(incarnation: Incarnation): void
+  /** Tells the server which servers are registered now. */
+  learnRegistered?(servers: readonly string[]): void
   learnServer(registration: ServerRegistration): void
-  /** Passes a chain's configuration to the server. Rejects if the chain's store cannot be opened. */
+  /** Passes a chain's configuration to the server. Resolves when the server obeys it, or a newer one. */
   learnConfig(config: ChainConfig, reason: string | null): Promise<void>
   failStorage(error: Error): void
 }
@@ -71,8 +73,8 @@ export interface MembershipOptions {
     ServerRegistration,
     'clusterId' | 'incarnation' | 'holds' | 'seen' | 'sessionTimeoutMs' | 'followedTimeoutMs' | 'draining'
   >
-  /** Returns a number greater than every earlier one. It is durable on return. */
-  readonly nextIncarnation: () => Incarnation
+  /** Returns a number greater than every earlier one. It is durable when the caller gets it. */
+  readonly nextIncarnation: () => Incarnation | Promise<Incarnation>
   /** Called with each new session, so that other components can set their watches. */
   readonly onSession?: (client: CoordinatorClient) => void
   readonly ports: ControlPorts

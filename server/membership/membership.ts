@@ -6,6 +6,7 @@
 import type { Znode } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
+import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
 import { VERSIONS } from '../../protocol/versions.ts'
 import {
@@ -59,11 +60,11 @@ export class Membership {
    * Connects to the coordinators of our own cluster, and then begins an incarnation. Meanwhile the server
    * keeps serving its chains.
    */
-  async #findTree(admit: () => Incarnation): Promise<void> {
+  async #findTree(admit: () => Incarnation | Promise<Incarnation>): Promise<void> {
     const found = await this.#ownTree.find()
     if (found === null) return
     this.#options.memory?.learnOptions(found.options)
-    const incarnation = admit()
+    const incarnation = await admit()
     await this.#delegationsEnd()
     if (this.#closed) return found.client.close()
     this.#beginIncarnation(found, incarnation)
@@ -201,9 +202,10 @@ export class Membership {
     if (this.#closed || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
     this.#inBackground(
-      this.#findTree(() => {
+      this.#findTree(async () => {
         this.#server.loseSession()
-        const next = this.#options.nextIncarnation()
+        const next = await this.#options.nextIncarnation()
+        if (this.#closed) return next
         this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
         this.#server.beginIncarnation(next)
         return next
@@ -401,6 +403,7 @@ export class Membership {
     })
     this.#options.onSession?.(incarnation.client)
     incarnation.client.watchChildren(PATHS.servers, (servers) => {
+      this.#server.learnRegistered?.(servers ?? [])
       for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
       // Renew the lease at once, as a sign of life. Before the manager removes a failed server, it waits for
       // such a sign from the other servers.
@@ -499,6 +502,14 @@ export class Membership {
   /** Sends a replica's report to the manager. The newest report replaces the earlier ones. */
   report(chain: ChainId, report: ReplicaReport): void {
     if (report.incarnation === this.#incarnation?.number) this.#incarnation.reports.send(chain, report)
+  }
+
+  /** Publishes the server's health report. @returns false if its incarnation is not registered yet. */
+  reportHealth(report: HealthReport): boolean {
+    const incarnation = this.#incarnation
+    if (incarnation?.number !== report.incarnation || !incarnation.registered) return false
+    incarnation.reports.sendHealth(report)
+    return true
   }
 
   #pause(ms: number): Promise<void> {

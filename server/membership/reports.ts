@@ -1,12 +1,14 @@
 /**
  * Writes the status reports of this server's replicas for the manager. Each report goes into an ephemeral
- * znode under its chain (ARCHITECTURE §4).
+ * znode under its chain (ARCHITECTURE §4). The server's health report is written in the same way.
  */
+
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
-import { reportPath } from '../../runtime/cluster-znodes.ts'
+import { healthPath, reportPath } from '../../runtime/cluster-znodes.ts'
 import type { ControlPorts } from '../../runtime/control-ports.ts'
 
 interface ReportsOptions {
@@ -22,8 +24,8 @@ interface ReportsOptions {
   readonly onError: (error: unknown) => void
 }
 
-interface ChainReport {
-  newest: ReplicaReport
+interface OwnReport {
+  newest: ReplicaReport | HealthReport
   isConfirmed: boolean
   isWriting: boolean
   /** The data version of our znode after the last write, or null if the znode must be looked up first. */
@@ -34,7 +36,8 @@ const PARENT_PAUSE_MS = 100
 
 export class Reports {
   readonly #options: ReportsOptions
-  readonly #chains = new Map<ChainId, ChainReport>()
+  /** The reports, by the path of their znode. */
+  readonly #reports = new Map<string, OwnReport>()
 
   constructor(options: ReportsOptions) {
     this.#options = options
@@ -42,33 +45,42 @@ export class Reports {
 
   /** Writes a report that replaces all earlier ones of its chain. */
   send(chain: ChainId, report: ReplicaReport): void {
-    const known = this.#chains.get(chain) ?? { isWriting: false, dataVersion: null }
+    this.#send(reportPath(chain, this.#options.server), report)
+  }
+
+  /** Writes a health report that replaces all earlier ones. */
+  sendHealth(report: HealthReport): void {
+    this.#send(healthPath(report.server), report)
+  }
+
+  #send(path: string, report: OwnReport['newest']): void {
+    const known = this.#reports.get(path) ?? { isWriting: false, dataVersion: null }
     const own = Object.assign(known, { newest: report, isConfirmed: false })
-    this.#chains.set(chain, own)
-    if (!own.isWriting) this.#writeNewest(chain, own).catch(this.#options.ports.onBug)
+    this.#reports.set(path, own)
+    if (!own.isWriting) this.#writeNewest(path, own).catch(this.#options.ports.onBug)
   }
 
   repeatUnconfirmed(): void {
-    for (const [chain, { newest, isConfirmed }] of this.#chains) if (!isConfirmed) this.send(chain, newest)
+    for (const [path, { newest, isConfirmed }] of this.#reports) if (!isConfirmed) this.#send(path, newest)
   }
 
   repeatAll(): void {
-    for (const [chain, { newest }] of this.#chains) this.send(chain, newest)
+    for (const [path, { newest }] of this.#reports) this.#send(path, newest)
   }
 
   /** Hands the reports over to another session of the same incarnation. */
   passTo(next: Reports): void {
-    for (const [chain, { newest }] of this.#chains) next.send(chain, newest)
+    for (const [path, { newest }] of this.#reports) next.#send(path, newest)
   }
 
-  async #writeNewest(chain: ChainId, own: ChainReport): Promise<void> {
-    const { server, isCurrent, onError } = this.#options
+  async #writeNewest(path: string, own: OwnReport): Promise<void> {
+    const { isCurrent, onError } = this.#options
     own.isWriting = true
     try {
       while (!own.isConfirmed && isCurrent()) {
         const { newest, dataVersion } = own
         own.dataVersion = null
-        own.dataVersion = await this.#tryWrite(reportPath(chain, server), JSON.stringify(newest), dataVersion)
+        own.dataVersion = await this.#tryWrite(path, JSON.stringify(newest), dataVersion)
         own.isConfirmed = own.dataVersion !== null && own.newest === newest
       }
     } catch (error) {

@@ -61,7 +61,7 @@ export class Incoming {
   onBatch(from: string, batch: Batch, principal: Principal = ANYBODY): void {
     if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
     if (batch.type === 'server') return
-    const { view, replicas, iteration, peers, options } = this.#server
+    const { view, replicas, iteration, peers, health, options } = this.#server
     this.#checkServer(batch, principal)
     replicas.tellTime()
     iteration.schedule()
@@ -69,6 +69,7 @@ export class Incoming {
     // We have no address yet for a server that the coordinators have not announced, so it could not be
     // answered. Its configurations must not reach a replica either.
     if (!view.knows(server)) return options.onUnknownServer?.(server)
+    health.onHeard(server)
     for (const { chain, message } of batch.items) peers.receive(server, chain, message)
   }
 

@@ -179,6 +179,7 @@ export const carrierOver = (
   },
   toClient: (to, messages) => encodeServerPayloads(messages).every((payload) => transport.send(to, payload)),
   waitingBytes: (to) => transport.waitingBytes(to),
+  receivedBytes: (from) => transport.receivedBytes?.(from) ?? 0,
   setPaused: (client, isPaused) => transport.setPaused?.(client, isPaused),
   refuse: (client, reason) => transport.refuse?.(client, reason),
   flush: () => transport.flush(),

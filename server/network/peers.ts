@@ -1,4 +1,4 @@
-/** Routes the messages between data servers: those of replicas, and what Redis clients publish. */
+/** Routes the messages between data servers: those of replicas, probes, and what Redis clients publish. */
 import { type Addressee, addressed } from '../../protocol/chain-config.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { NO_CHAIN, type PeerMessage, type ReplicaMessage } from '../../protocol/peer-messages.ts'
@@ -25,8 +25,11 @@ export class Peers {
 
   /** Handles a message from another server. A message for a chain without a replica here is dropped. */
   receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
+    const { health, configs, replicas } = this.#server
     if (message.type === 'pubsub') this.onPublished(message.payload)
-    else this.#server.replicas.get(chain)?.receive(from, message)
+    else if (message.type === 'probe') health.onProbe(from, message)
+    else if (message.type === 'probe-reply') health.onProbeReply(from, message)
+    else if (!configs.holds(from, chain, message)) replicas.get(chain)?.receive(from, message)
   }
 
   /** Sends a message to replicas of a chain whose members the sender does not know. */

@@ -1,4 +1,5 @@
 /** Runs a data server in a real process: with LMDB, a log, and this machine's sockets and timers. */
+
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
@@ -11,6 +12,7 @@ import { closedLines } from '../../runtime/closed-lines.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
+import { writeJsonAside } from '../../runtime/storage/atomic-file.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
@@ -48,6 +50,9 @@ interface OpenDataServerOptions extends DataServerOptions {
   readonly syncTimes?: { add(ms: number): void }
 }
 
+/** The file in the data directory that probe syncs write. Its content has no meaning. */
+const PROBE_FILE = 'sync-probe'
+
 /** Rate limit for log lines about broken links, because a link may break again and again. */
 const LINK_LINES_PER_SECOND = 1
 
@@ -56,6 +61,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
   const sent = { messages: 0, payloads: 0, bytes: 0 }
   const server = options.data.read(() => new DataServer(options, nodePorts(options, sent)))
+  if (options.memory !== undefined) options.memory.onFailure = (error) => server.failStorage(error)
   const linkBroke = closedLines(logger, 'the link with another server broke', LINK_LINES_PER_SECOND)
   const notSent = closedLines(logger, 'another server was not sent what it needs', LINK_LINES_PER_SECOND)
   const opened = await openServerTransport({
@@ -68,9 +74,9 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     ...(certificates !== undefined && { certificates }),
     events: {
       onPayload: server.incoming.onPayload,
-      onDown: (peer, reason) => {
+      onDown: (peer, reason, isRefused) => {
         if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
-        server.onDown(peer)
+        server.onDown(peer, isRefused)
       },
       onProtocolError: closedLines(logger, 'connection closed: not our protocol, or nobody of ours'),
     },
@@ -99,6 +105,15 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
     openStore: (chain, events) => openLmdbStore({ path: join(chainsPath, chain), ...events }),
     deleteStore: (chain) => rmSync(join(chainsPath, chain), { recursive: true, force: true }),
     disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
+    probeDisk: (onEnded) => {
+      // A failure is left to the next real write, which reports it.
+      writeJsonAside(join(options.data.path, PROBE_FILE), Date.now()).then(onEnded, onEnded)
+    },
+    isStoreWriting,
+    cpuMs: () => {
+      const { user, system } = process.cpuUsage()
+      return (user + system) / 1000
+    },
     ...(options.memory !== undefined && { memory: options.memory }),
     resources: () => ({
       version,
@@ -116,9 +131,6 @@ function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOpt
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...events,
-    // Do not sync the log on the main thread while a store writes to the disk. The sync would also wait for
-    // that write, and block the thread meanwhile.
-    mayBlock: () => !isStoreWriting() && events.mayBlock?.() === true,
   })
   function* records(): Generator<StoredRecord> {
     for (const record of replay()) yield* storedRecords(record)

@@ -122,6 +122,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     logger,
     syncTimes,
     onReport: (chain, report) => membership?.report(chain, report),
+    onHealth: (report) => membership?.reportHealth(report) === true,
     onUnknownServer: (server) => membership?.meet(server),
     onStorageFailed: () => void membership?.abandon(),
   })
@@ -143,7 +144,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     sessionTimeoutMs: options.sessionTimeoutMs,
     touchLagMs: options.touchLagMs,
     registration: registrationOf(options, { server, http, redis, dataId: data.dataId }),
-    nextIncarnation: () => data.nextIncarnation(),
+    nextIncarnation: () => data.nextIncarnationAside(),
     onSession: watchersOf(guard, server),
     ports,
   })
@@ -153,7 +154,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
     'data server is up',
   )
-  return { stop: () => stopAll({ server, membership, redis, http, tls, data, logger }) }
+  return { stop: () => stopAll({ server, membership, redis, http, tls, data, memory, logger }) }
 }
 
 /** Validates names and addresses before the server's data directory is created. */
@@ -209,14 +210,16 @@ interface Parts {
   readonly http: HttpListener
   readonly tls: NodeTls | null
   readonly data: DataDirectory
+  readonly memory: ClusterMemory
   readonly logger: Logger
 }
 
-async function stopAll({ server, membership, redis, http, tls, data, logger }: Parts): Promise<void> {
+async function stopAll({ server, membership, redis, http, tls, data, memory, logger }: Parts): Promise<void> {
   server.loseSession() // stop serving before the session is closed
   await membership?.stop()
   await redis?.close()
   await server.stop()
+  if (server.storageError === null) await memory.flush()
   await http.close()
   tls?.close()
   data.close()
@@ -290,6 +293,7 @@ async function findCluster(options: ServerProcessOptions, ports: ControlPorts, d
   const cluster = await clusterOptions(options, ports, { remembered: memory.options, startsAlone })
   data.adoptCluster(cluster.clusterId)
   memory.learnOptions(cluster)
+  await memory.flush()
   return { cluster, memory }
 }
 

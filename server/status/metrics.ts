@@ -1,5 +1,7 @@
 /** The metrics of a data server. For each metric, docs/OPERATIONS.md says what to do about a bad value. */
+
 import { membersWanted } from '../../protocol/cluster.ts'
+import type { LinkHealth } from '../../protocol/health.ts'
 import type { DataServerStatus, HostedReplicaStatus } from '../../protocol/status.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import { CERTIFICATE_FAMILIES, type CertificateView } from '../../runtime/metrics/certificate-metrics.ts'
@@ -13,7 +15,7 @@ export interface ServerView extends CertificateView {
 }
 
 export const serverMetrics = (look: () => ServerView): MetricPage<ServerView> =>
-  new MetricPage([...REQUESTS, ...SERVER, ...CERTIFICATE_FAMILIES, ...REPLICAS], look)
+  new MetricPage([...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_FAMILIES, ...REPLICAS], look)
 
 const REQUESTS: readonly Family<ServerView>[] = [
   {
@@ -69,6 +71,41 @@ const SERVER: readonly Family<ServerView>[] = [
       `Sent to other servers: ${what}. Several messages share a payload`,
       ({ status }) => status.traffic?.[what] ?? 0,
     ),
+  ),
+]
+
+/** Builds one row for each other server whose link has been measured. */
+const eachPeer =
+  (value: (link: LinkHealth) => number) =>
+  ({ status }: ServerView): Row[] =>
+    Object.entries(status.health?.links ?? {}).map(([peer, link]): Row => [{ peer }, value(link)])
+
+const HEALTH: readonly Family<ServerView>[] = [
+  gauge(
+    'catenary_typical_sync_seconds',
+    'Median of recent syncs, or the age of a running one; 0 unless the durability is sync',
+    ({ status }) => (status.health?.syncMs ?? 0) / 1000,
+  ),
+  gauge('catenary_disk_hung', '1 while a sync has not ended for seconds', ({ status }) =>
+    status.health?.isDiskHung ? 1 : 0,
+  ),
+  gauge(
+    'catenary_idle_lag_seconds',
+    'Median lag of the event loop while the process uses little CPU time',
+    ({ status }) => (status.health?.lagMs ?? 0) / 1000,
+  ),
+  gauge('catenary_busy', '1 while the process uses over a quarter of a core', ({ status }) =>
+    status.health?.isBusy ? 1 : 0,
+  ),
+  gauge(
+    'catenary_peer_answers',
+    '1 if the other server answers probes; 0 if it is silent or refuses connections',
+    eachPeer(({ state }) => (state === 'answers' ? 1 : 0)),
+  ),
+  gauge(
+    'catenary_peer_round_trip_seconds',
+    'Median of the recent round trips to the other server',
+    eachPeer(({ roundTripMs }) => roundTripMs / 1000),
   ),
 ]
 

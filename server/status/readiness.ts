@@ -12,6 +12,7 @@ import type { DataServerStatus } from '../../protocol/status.ts'
  */
 export function unreadyReason(status: DataServerStatus): string | null {
   if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
+  if (status.health?.isDiskHung) return 'the disk hangs: a sync has not ended for seconds'
   if (status.otherCluster !== null)
     return `the coordinators serve another cluster (${status.otherCluster}), not that of this server's data (${status.clusterId})`
   if (!status.admitted) return 'this server is not registered at the coordinators yet'

@@ -196,6 +196,10 @@ export const CHAIN_RULES = {
     rule: 'a server takes part only in its own cluster',
     mutant: { change: () => true, noticed: { seed: 29, faults: 'other-coordinators' } },
   },
+  'obeyed-before-stored': {
+    rule: 'a member stores a configuration before it obeys it',
+    mutant: { change: () => true, noticed: { seed: 1 } },
+  },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
 const withAllServing = (config: ChainConfig, members: readonly Member[] = config.members): ChainConfig => ({

@@ -1,4 +1,5 @@
 import type { ReplicaReport } from '../../protocol/cluster.ts'
+import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import { Membership } from '../../server/membership/membership.ts'
 import type { MembershipOptions } from '../../server/membership/membership-ports.ts'
@@ -27,6 +28,11 @@ export class SimMembership {
   report(chain: ChainId, report: ReplicaReport): void {
     this.#incarnation.promised()
     this.#membership.report(chain, report)
+  }
+
+  reportHealth(report: HealthReport): boolean {
+    this.#incarnation.promised()
+    return this.#membership.reportHealth(report)
   }
 
   meet(server: ServerId): void {

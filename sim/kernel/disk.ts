@@ -90,6 +90,8 @@ export class SimDisk {
 interface LogEvents {
   onDurable(position: number): void
   onFailure(error: Error): void
+  /** Called when a sync begins. It returns the function to call when the sync has ended. */
+  readonly beginSync?: () => () => void
 }
 
 /**
@@ -148,12 +150,16 @@ export class SimLog<Record> extends ForgetfulLog<Record> {
     const { incarnation } = process
     const upTo = this.lastPosition
     const events = this.#events
+    const onEnded = events?.beginSync?.()
     this.#disk.afterSync(() => {
       if (process.incarnation !== incarnation || !process.alive) return
       // The records are durable now, even if the process is paused and is notified only later.
       this.onSynced(upTo)
       this.#syncing = false
-      process.run(() => events?.onDurable(upTo))
+      process.run(() => {
+        onEnded?.()
+        events?.onDurable(upTo)
+      })
       if (this.#again) this.sync()
     })
   }

@@ -56,6 +56,8 @@ export interface LocalClusterOptions {
    * servers keep the stored setting, which `catenary settings` changes. Default: 2000.
    */
   readonly sessionTimeoutMs?: number
+  /** The time of silence of a new cluster. Default: that of `--silence-timeout`. */
+  readonly silenceMs?: number
   readonly logLevel?: string
   /**
    * Gives each server a Redis listener. If a request's key belongs to another server, the listener redirects
@@ -381,6 +383,7 @@ const shapeArguments = (options: LocalClusterOptions, sessionTimeoutMs: number):
   options.durability ?? 'sync',
   '--session-timeout',
   String(sessionTimeoutMs),
+  ...(options.silenceMs === undefined ? [] : ['--silence-timeout', String(options.silenceMs)]),
 ]
 
 /**

@@ -1,6 +1,7 @@
 import type { LogRecord } from '../../chain/events.ts'
 import type { Replica } from '../../chain/state.ts'
 import { MEMBER } from '../../protocol/access.ts'
+import { memberOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
 import type { Durability } from '../../protocol/cluster.ts'
@@ -17,6 +18,7 @@ import {
   type Position,
   type ServerId,
 } from '../../protocol/ids.ts'
+import { invariant } from '../../protocol/invariants.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
 import type { Replication } from '../../protocol/replication.ts'
 import { chainReplicaOf } from '../../replication/chain/host.ts'
@@ -134,7 +136,7 @@ export class SimDataServer {
   readonly #log: SimLog<StoredRecord>
   readonly #index: DurableIndex
   readonly #guesses: Rng
-  #memory = new SimMemory()
+  #memory: SimMemory
   #lastIncarnation = 0
   #directories = 1
   #server: DataServer | null = null
@@ -156,6 +158,7 @@ export class SimDataServer {
     this.#options = options
     this.#hooks = options.hooks ?? {}
     this.#fsync = FSYNC[options.durability ?? 'sync']
+    this.#memory = new SimMemory(this.disk)
     this.#log = new SimLog(this.disk)
     this.#index = new DurableIndex(this.#log)
     this.#guesses = options.process.rng.fork('guesses')
@@ -203,7 +206,7 @@ export class SimDataServer {
     this.#index.reset()
     for (const store of this.stores.values()) store.wipe()
     this.stores.clear()
-    this.#memory = new SimMemory()
+    this.#memory = new SimMemory(this.disk)
     this.#lastIncarnation = 0
     this.#directories++
   }
@@ -291,6 +294,7 @@ export class SimDataServer {
         protocol: makeHost === undefined ? protocol : { ...protocol, makeHost: makeHost(process) },
         onUnknownServer: (server) => this.#membership?.meet(server),
         onReport: (chain, report) => this.#membership?.report(chain, report),
+        onHealth: (report) => this.#membership?.reportHealth(report) === true,
         onStorageFailed: () => this.#membership?.abandon(),
       },
       this.#ports(running),
@@ -302,7 +306,7 @@ export class SimDataServer {
       listens: true,
       events: {
         onPayload: (from, payload) => this.#onPayload(server, from, payload),
-        onDown: (peer) => server.onDown(peer),
+        onDown: (peer, _, isRefused) => server.onDown(peer, isRefused),
       },
     })
     this.#server = server
@@ -378,6 +382,12 @@ export class SimDataServer {
         this.stores.delete(chain)
         this.#replicas.delete(chain)
       },
+      probeDisk: (onEnded) => {
+        const { incarnation } = process
+        disk.afterSync(() => process.incarnation === incarnation && process.run(onEnded))
+      },
+      isStoreWriting: () => [...this.stores.values()].some(({ sealed }) => sealed.length > 0),
+      cpuMs: () => process.cpuMs(),
       memory: this.#memory,
       resources: () => ({ residentBytes: 0, uptimeMs: Math.round(process.nowMs()) }),
     }
@@ -466,9 +476,20 @@ export class SimDataServer {
         transport.send(to, codec ? encodeServerBatch(messages) : { type: 'server', messages }, true)
         return true
       },
-      flush: () => {},
+      flush: () => this.#checkStored(),
       setAddress: () => {},
       close: () => Promise.resolve(),
+    }
+  }
+
+  #checkStored(): void {
+    for (const [chain, { config }] of this.replicas ?? []) {
+      if (config === null || config.epoch <= this.#memory.epochOf(chain)) continue
+      invariant(
+        'StoredBeforeObeyed',
+        memberOf(config, this.id) === null,
+        () => `${this.id} obeys epoch ${config.epoch} of ${chain}`,
+      )
     }
   }
 

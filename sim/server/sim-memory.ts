@@ -1,6 +1,7 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
+import type { SimDisk } from '../kernel/disk.ts'
 
 /**
  * The configurations that a data server remembers, as in server/membership/cluster-memory.ts but without
@@ -10,9 +11,21 @@ export class SimMemory {
   readonly #chains = new Map<ChainId, ChainConfig>()
   options: ClusterOptions | null = null
   delegated = false
+  readonly #disk: SimDisk
+  /** The writes of the running incarnation. The first one is under way. */
+  #writes: { readonly config: ChainConfig; readonly onStored: () => void }[] = []
+
+  constructor(disk: SimDisk) {
+    this.#disk = disk
+  }
 
   get configurations(): readonly ChainConfig[] {
     return [...this.#chains.values()]
+  }
+
+  /** The newest stored epoch of a chain, or -1. */
+  epochOf(chain: ChainId): number {
+    return this.#chains.get(chain)?.epoch ?? -1
   }
 
   learnOptions(options: ClusterOptions): void {
@@ -23,7 +36,28 @@ export class SimMemory {
     this.delegated = true
   }
 
-  learn(config: ChainConfig): void {
-    if ((this.#chains.get(config.chain)?.epoch ?? -1) < config.epoch) this.#chains.set(config.chain, config)
+  /** Stores a configuration after one sync. A crash before that loses it. */
+  learn(config: ChainConfig, onStored: () => void): void {
+    if (this.#writes.push({ config, onStored }) > 1) return
+    this.#disk.process.onCrash(() => {
+      this.#writes = []
+    })
+    this.#writeFirst()
+  }
+
+  #writeFirst(): void {
+    const { process } = this.#disk
+    const writes = this.#writes
+    this.#disk.afterSync(() => {
+      const write = writes === this.#writes ? writes.shift() : undefined
+      if (write === undefined) return
+      const { config, onStored } = write
+      if (this.epochOf(config.chain) < config.epoch) this.#chains.set(config.chain, config)
+      if (writes.length > 0) this.#writeFirst()
+      process.run(() => {
+        process.kernel.scheduler.promised()
+        onStored()
+      })
+    })
   }
 }

@@ -57,6 +57,7 @@ export class SimWal implements ServerWal, RecordWriter {
         if (!this.#failed) this.#events.onDurable()
       },
       onFailure: (error) => this.#fail(error),
+      beginSync: options.events.beginSync,
     })
     this.records = [...held]
     this.#wanted = this.#written = this.#log.lastPosition

@@ -30,7 +30,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-test('a restarted server remembers the options of its cluster and the newest configuration of each chain', () => {
+test('a restarted server remembers the options of its cluster and the newest configuration of each chain', async () => {
   const first = new ClusterMemory(directory)
   expect([first.options, first.configurations, first.delegated]).toEqual([null, [], false])
   first.learnOptions(OPTIONS)
@@ -38,6 +38,7 @@ test('a restarted server remembers the options of its cluster and the newest con
   first.learn(config('c1', 1))
   first.learn(config('c0', 3))
   first.learnDelegated()
+  await first.flush()
   const next = new ClusterMemory(directory)
   expect(next.delegated).toBe(true)
   expect(next.options).toEqual(OPTIONS)
@@ -47,7 +48,7 @@ test('a restarted server remembers the options of its cluster and the newest con
   ])
 })
 
-test('configurations of any length replace each other', () => {
+test('configurations of any length replace each other', async () => {
   const memory = new ClusterMemory(directory)
   const ranges = (count: number) => Array.from({ length: count }, (_, i) => [2 * i, 2 * i] as const)
   // The sizes lie on both sides of a limit: a configuration of up to 49 slot ranges fits into one disk
@@ -55,16 +56,18 @@ test('configurations of any length replace each other', () => {
   for (const [epoch, count] of [1, 30, 2, 49, 50, 49, 500, 3, 0].entries()) {
     const next = { ...config('c0', epoch + 1), slots: ranges(count) }
     memory.learn(next)
+    await memory.flush()
     expect(new ClusterMemory(directory).configurations).toEqual([next])
   }
 })
 
-test('what cannot be read is not remembered, and is learnt anew', () => {
-  new ClusterMemory(directory).learn(config('c0', 4))
+test('what cannot be read is not remembered, and is learnt anew', async () => {
+  await new Promise<void>((stored) => new ClusterMemory(directory).learn(config('c0', 4), stored))
   writeFileSync(join(directory, 'configurations', 'c0.json'), '{"chain":"c0","ep')
   writeFileSync(join(directory, 'cluster.json'), 'x')
   const memory = new ClusterMemory(directory)
   expect([memory.options, memory.configurations]).toEqual([null, []])
   memory.learn(config('c0', 5))
+  await memory.flush()
   expect(new ClusterMemory(directory).configurations).toEqual([config('c0', 5)])
 })

@@ -43,7 +43,11 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
       memory: {
         options: null,
         configurations: [],
-        learn: ({ epoch }) => did.push(`remember epoch ${epoch}`),
+        learn: ({ epoch }, onStored) =>
+          queueMicrotask(() => {
+            did.push(`remember epoch ${epoch}`)
+            onStored()
+          }),
         delegated: false,
         learnDelegated: () => {},
       },
@@ -79,7 +83,7 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
     holds: {},
     draining: false,
   })
-  await server.learnConfig({
+  const obeyed = server.learnConfig({
     chain: c0,
     epoch: asEpoch(3),
     members: [member(n1), member(n2)],
@@ -97,6 +101,9 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
     transfer: 0,
   }
   server.incoming.onBatch(n2, { type: 'chain', items: [{ chain: c0, message }] })
+  // The neighbour's message has waited behind the configuration, which is not on the disk yet.
+  expect(server.hosted(c0)).toBeNull()
+  await obeyed
   const key = asKey('k')
   server.local.write(c0, { type: 'increment', key, by: 1 }, () => did.push('answer'))
   for (const end of ends.splice(0)) end()
@@ -105,7 +112,7 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
   return iteration
 }
 
-test('the successor hears of entries before the fdatasync for them begins', async () => {
+test('StoredBeforeObeyed: the successor hears of entries before the fdatasync for them begins', async () => {
   expect(await iterationOf('sync')).toEqual([
     'remember epoch 3',
     'link-accept to n2',
@@ -116,5 +123,5 @@ test('the successor hears of entries before the fdatasync for them begins', asyn
 })
 
 test('without fdatasync the log is written before anything leaves that says so', async () => {
-  expect((await iterationOf('never'))[0]).toBe('write the log')
+  expect((await iterationOf('never')).slice(0, 2)).toEqual(['remember epoch 3', 'write the log'])
 })

@@ -126,6 +126,7 @@ describe('a simulated log', () => {
           codec: true,
           onAppend: () => {},
           events: {
+            beginSync: () => () => {},
             onDurable: () => events.push(scheduler.nowUs),
             onFailure: ({ message }) => failures.push(message),
           },

@@ -82,7 +82,9 @@ export async function startTestCluster(
 ): Promise<TestCluster> {
   const entry = builtEntry()
   const directory = mkdtempSync(join(quickDirectory(), 'catenary-cluster-'))
-  const cluster = await startLocalCluster({ sessionTimeoutMs: SESSION_MS, ...options, directory, entry })
+  // A process on a busy machine may stand still for a while. It must not be dropped sooner than its session.
+  const { sessionTimeoutMs = SESSION_MS, silenceMs = sessionTimeoutMs } = options
+  const cluster = await startLocalCluster({ ...options, sessionTimeoutMs, silenceMs, directory, entry })
   const { secret } = cluster
   const open: { close(): Promise<void> }[] = []
   return {

@@ -46,6 +46,7 @@ export async function startInProcessCluster(options: {
       replication: 'craq',
       durability: 'memory',
       sessionTimeoutMs: LONG_SESSION_MS,
+      silenceMs: LONG_SESSION_MS,
     },
   })
   const server = await startServerProcess({

@@ -6,7 +6,7 @@ import { decodeCommand } from '../../../coordinator/znodes/command.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
 import type { Batch } from '../../../protocol/codec/batch.ts'
-import { isChainMessage } from '../../../protocol/peer-messages.ts'
+import { isChainMessage, isProbe } from '../../../protocol/peer-messages.ts'
 import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import { entryText, valueText } from './value-text.ts'
 import type { FieldView, Plane } from './view.ts'
@@ -41,9 +41,10 @@ export class MessageTeller {
     }
     const batch = payload as Batch
     if (batch.type === 'chain') {
-      const words = batch.items.flatMap(({ chain, message }) =>
-        isChainMessage(message) ? [this.#chainWords(`${from}>${to}/${chain}`, message)] : [],
-      )
+      const words = batch.items.flatMap(({ chain, message }): Words[] => {
+        if (isProbe(message)) return [{ kind: message.type, label: message.type, routine: true }]
+        return isChainMessage(message) ? [this.#chainWords(`${from}>${to}/${chain}`, message)] : []
+      })
       return joined('chain', words)
     }
     return joined(

@@ -11,6 +11,7 @@ import { encodeSegmentHeader, FORMAT_VERSION } from './format.ts'
  */
 const RESERVE_BYTES = 256 * 1024
 const ZEROS = Buffer.alloc(RESERVE_BYTES)
+const fsync = promisify((fd: number, done: (error: Error | null) => void) => fs.fsync(fd, done))
 const write = promisify(
   (fd: number, bytes: Uint8Array, position: number, done: (error: Error | null, written: number) => void) =>
     fs.write(fd, bytes, 0, bytes.length, position, done),
@@ -32,6 +33,14 @@ export interface OpenSegment extends Segment {
   bytes: number
   /** Length of the file, which is filled with zeros after the records. */
   reservedBytes: number
+}
+
+/** What is needed to create a segment. */
+export interface NewSegment {
+  readonly number: number
+  readonly owner: string
+  readonly firstPosition: number
+  readonly salt: number
 }
 
 /**
@@ -65,19 +74,40 @@ export function listSegments(directory: string): { number: number; file: string 
  * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
  * a power cut it is either whole or absent. The caller must have synced the previous segment.
  */
-export function createSegment(
-  directory: string,
-  options: { number: number; owner: string; firstPosition: number; salt: number },
-): OpenSegment {
-  const { number, owner, firstPosition, salt } = options
+export function createSegment(directory: string, options: NewSegment): OpenSegment {
+  const segment = beginSegment(directory, options)
+  try {
+    fs.fsyncSync(segment.fd)
+    fs.renameSync(`${segment.file}.tmp`, segment.file)
+    syncDirectory(directory)
+  } catch (error) {
+    fs.closeSync(segment.fd)
+    throw error
+  }
+  return segment
+}
+
+/** Creates a segment like `createSegment`, but does not block the event loop while it syncs. */
+export async function createSegmentAside(directory: string, options: NewSegment): Promise<OpenSegment> {
+  const segment = beginSegment(directory, options)
+  try {
+    await fsync(segment.fd)
+    fs.renameSync(`${segment.file}.tmp`, segment.file)
+    await syncDirectoryAside(directory)
+  } catch (error) {
+    fs.closeSync(segment.fd)
+    throw error
+  }
+  return segment
+}
+
+/** Writes the header of a segment to a temporary file. */
+function beginSegment(directory: string, { number, owner, firstPosition, salt }: NewSegment): OpenSegment {
   const file = join(directory, fileName(number))
   const header = encodeSegmentHeader({ owner, salt, firstPosition })
   const fd = fs.openSync(`${file}.tmp`, 'w')
   try {
     writeFully(fd, [header], 0)
-    fs.fsyncSync(fd)
-    fs.renameSync(`${file}.tmp`, file)
-    syncDirectory(directory)
   } catch (error) {
     fs.closeSync(fd)
     throw error
@@ -149,6 +179,16 @@ export function syncDirectory(directory: string): void {
   const fd = fs.openSync(directory, 'r')
   try {
     fs.fsyncSync(fd)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/** Syncs a directory like `syncDirectory`, but does not block the event loop. */
+export async function syncDirectoryAside(directory: string): Promise<void> {
+  const fd = fs.openSync(directory, 'r')
+  try {
+    await fsync(fd)
   } finally {
     fs.closeSync(fd)
   }

@@ -8,7 +8,9 @@ import { encodeRecord, FORMAT_VERSION, makeVouch, PAYLOAD_BYTES_MAX, RECORD_HEAD
 import { type LogEnd, replaySegments, type TornTail, type WalRecord } from './replay.ts'
 import {
   createSegment,
+  createSegmentAside,
   cutReserve,
+  type NewSegment,
   needsReserve,
   newSalt,
   type OpenSegment,
@@ -16,16 +18,12 @@ import {
   reserve,
   type Segment,
   syncDirectory,
+  syncDirectoryAside,
   writeFully,
 } from './segments.ts'
 
 const fdatasync = promisify((fd: number, done: (error: Error | null) => void) => fs.fdatasync(fd, done))
 const CHUNK_BYTES = 1024 * 1024
-/**
- * Limits for running an fdatasync on the main thread instead of a pool thread. Recent syncs must have taken
- * less than `msMax` on average, and this one must cover fewer than `bytesMax` bytes.
- */
-const BLOCKING = { msMax: 2, bytesMax: 128 * 1024 }
 const NOTHING = new Uint8Array(0)
 
 /**
@@ -52,12 +50,8 @@ export interface WalOptions {
    * only grows. Never called from inside `append`.
    */
   readonly onDurable?: (position: number) => void
-  /**
-   * Returns whether a fast fdatasync may run on the main thread, and block it. That saves CPU time, because
-   * passing the sync to a pool thread and back costs more than the sync itself. Default: always use a pool
-   * thread.
-   */
-  readonly mayBlock?: () => boolean
+  /** Called when a sync begins. It returns the function to call when the sync has ended. */
+  readonly beginSync?: () => () => void
   /** Receives the duration of each fdatasync. */
   readonly syncTimes?: { add(ms: number): void }
   /** Called once when a write or sync fails. Nothing is reported durable after that. */
@@ -130,16 +124,13 @@ export class Wal {
    * The background write that extends the log file with zeros (preallocation), or null if none is running.
    */
   #reserving: Promise<void> | null = null
+  /** The background sync of the directory after segments were deleted. */
+  #dropping: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | null = null
   #waiters: Waiter[] = []
   #failure: WalFailedError | null = null
   #closed = false
   #syncs = 0
-  /**
-   * Moving average of the duration of a sync. It starts high, so that the main thread blocks only after the
-   * disk has proved fast.
-   */
-  #syncMs = 2 * BLOCKING.msMax
 
   constructor(options: WalOptions) {
     this.#options = options
@@ -204,7 +195,9 @@ export class Wal {
         : reopenSegment(last, end.lastBytes)
     syncDirectory(this.#directory)
     this.#appended = this.#wanted = this.#written = this.#synced = this.#durable = end.lastPosition
-    if (this.#segment.format !== FORMAT_VERSION) this.#segment = this.#segmentAfter(this.#segment)
+    const opened = this.#segment
+    if (opened.format !== FORMAT_VERSION)
+      this.#replace(opened, createSegment(this.#directory, this.#headerAfter(opened)))
     this.#setTimer()
   }
 
@@ -308,7 +301,10 @@ export class Wal {
         this.#closedSegments.shift()
         dropped = true
       }
-      if (dropped) syncDirectory(this.#directory)
+      if (!dropped) return
+      this.#dropping = this.#dropping
+        .then(() => syncDirectoryAside(this.#directory))
+        .catch((error) => this.#fail(error))
     } catch (error) {
       this.#fail(error)
     }
@@ -324,6 +320,7 @@ export class Wal {
       await this.#run // the file must not be closed while an fdatasync is running
       await this.#aside
       await this.#reserving
+      await this.#dropping
       if (this.#timer !== null) clearInterval(this.#timer)
       if (this.#segment !== null) {
         if (this.#failure === null) cutReserve(this.#segment)
@@ -364,12 +361,10 @@ export class Wal {
         const asked = this.#syncAsked || this.#waiters.length > 0
         this.#syncAsked = false
         if (this.#reserving !== null && !this.#fits(this.#segment)) await this.#reserving
-        const { bytes } = this.#segment
         this.#writeChunks(this.#segment)
         if (this.#policy === 'sync') {
           if (!asked && this.#wanted <= this.#synced) continue
-          if (this.#mayBlock(this.#segment.bytes - bytes)) this.#syncHere(this.#segment)
-          else await this.#sync(this.#segment)
+          await this.#sync(this.#segment)
         } else {
           if (asked && this.#policy === 'interval') this.#syncAside(this.#segment)
           this.#reportDurable(this.#written)
@@ -412,31 +407,20 @@ export class Wal {
     this.#spare = written.find((chunk) => chunk.bytes.length === CHUNK_BYTES)?.bytes ?? null
   }
 
+  /** Syncs in a pool thread, however fast the disk is. If it hangs, the process must be able to say so. */
   async #sync(segment: OpenSegment, when?: 'the last time'): Promise<void> {
     const written = this.#written
     this.#syncs++
     const begunMs = performance.now()
+    const onEnded = this.#options.beginSync?.()
     const done = fdatasync(segment.fd)
     if (when === undefined) this.#reserveAhead(segment)
-    await done
-    this.#onSynced(written, performance.now() - begunMs)
-  }
-
-  #mayBlock(bytes: number): boolean {
-    return this.#syncMs < BLOCKING.msMax && bytes < BLOCKING.bytesMax && this.#options.mayBlock?.() === true
-  }
-
-  #syncHere(segment: OpenSegment): void {
-    this.#syncs++
-    const begunMs = performance.now()
-    fs.fdatasyncSync(segment.fd)
-    this.#reserveAhead(segment)
-    this.#onSynced(this.#written, performance.now() - begunMs)
-  }
-
-  #onSynced(written: number, tookMs: number): void {
-    this.#options.syncTimes?.add(tookMs)
-    this.#syncMs += (tookMs - this.#syncMs) / 8
+    try {
+      await done
+    } finally {
+      onEnded?.()
+    }
+    this.#options.syncTimes?.add(performance.now() - begunMs)
     this.#synced = Math.max(this.#synced, written)
     this.#reportDurable(written)
     this.#answerWaiters()
@@ -484,13 +468,22 @@ export class Wal {
     return this.#segmentAfter(segment)
   }
 
-  #segmentAfter(segment: OpenSegment): OpenSegment {
-    const next = createSegment(this.#directory, {
-      owner: this.#options.owner,
-      number: segment.number + 1,
-      firstPosition: this.#written + 1,
-      salt: segment.salt,
-    })
+  async #segmentAfter(segment: OpenSegment): Promise<OpenSegment> {
+    const onEnded = this.#options.beginSync?.()
+    try {
+      return this.#replace(segment, await createSegmentAside(this.#directory, this.#headerAfter(segment)))
+    } finally {
+      onEnded?.()
+    }
+  }
+
+  #headerAfter({ number, salt }: OpenSegment): NewSegment {
+    return { owner: this.#options.owner, number: number + 1, firstPosition: this.#written + 1, salt }
+  }
+
+  /** Closes a full segment, and continues in the next one. */
+  #replace(segment: OpenSegment, next: OpenSegment): OpenSegment {
+    this.#segment = next
     fs.closeSync(segment.fd)
     this.#closedSegments.push(segment)
     return next

@@ -26,6 +26,7 @@ describe('flags', () => {
     [[...server, '--port', '70000'], 2, /--port: .*0 to 65535; not 70000/],
     [[...server, '--http-port', '-1'], 2, /--http-port: .*0 to 65535; not -1/],
     [[...server, '--session-timeout', '0'], 2, /--session-timeout: .*from 100/],
+    [['settings', '--silence-timeout', '50'], 2, /--silence-timeout: .*from 300/],
     [[...server, '--session-timeout', 'soon'], 2, /--session-timeout: .*no number/],
     [[...server, '--transport', 'pigeons'], 2, /transport "pigeons": .*tcp.*nats:/],
     [[...server, '--log-level', 'loud'], 2, /log-level.*loud/s],

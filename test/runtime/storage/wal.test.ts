@@ -96,35 +96,27 @@ describe('durability', () => {
     syncs.mockRestore()
   })
 
-  test('sync: this thread waits for the disk only if that is quick, the write is small, and it may', async () => {
-    const world = { nowMs: 0, syncMs: 0, mayBlock: true }
-    const clock = vi.spyOn(performance, 'now').mockImplementation(() => world.nowMs)
-    const { wal } = start({ mayBlock: () => world.mayBlock })
-    const here = vi.spyOn(fs, 'fdatasyncSync').mockImplementation(() => {
-      expect(wal.durablePosition).toBeLessThan(wal.lastPosition)
-      world.nowMs += world.syncMs
-    })
-    onTestFinished(() => {
-      for (const spy of [clock, here]) spy.mockRestore()
-    })
-    const blocks = async (length = 10) => {
-      here.mockClear()
-      wal.append(1, Buffer.alloc(length))
-      await wal.flush()
-      return here.mock.calls.length > 0
+  test('no sync blocks this thread, not even that of a new or a dropped segment', async () => {
+    let running = 0
+    const beginSync = () => {
+      running++
+      return () => void running--
     }
-    expect(await blocks()).toBe(false)
-    for (let i = 0; i < 10; i++) await blocks()
-    expect([await blocks(), await blocks(1_000_000)]).toEqual([true, false])
-    world.mayBlock = false
-    expect(await blocks()).toBe(false)
-    Object.assign(world, { mayBlock: true, syncMs: 50 })
-    expect([await blocks(), await blocks()]).toEqual([true, false])
-    world.syncMs = 0
-    for (let i = 0; i < 20; i++) await blocks()
-    here.mockImplementation(() => expect.fail('EIO'))
-    await expect(blocks()).rejects.toThrow(WalFailedError)
-    expect(wal.durablePosition).toBe(wal.lastPosition - 1)
+    const { wal } = start({ segmentBytesMax: 100, beginSync })
+    const blocking = [vi.spyOn(fs, 'fdatasyncSync'), vi.spyOn(fs, 'fsyncSync')]
+    onTestFinished(() => {
+      for (const spy of blocking) spy.mockRestore()
+    })
+    for (let i = 0; i < 12; i++) {
+      wal.append(1, Buffer.alloc(60))
+      wal.write()
+      if (i === 0) expect(running).toBe(1)
+      await wal.flush()
+    }
+    wal.dropBefore(wal.lastPosition)
+    await wal.close()
+    expect(running).toBe(0)
+    for (const spy of blocking) expect(spy).not.toHaveBeenCalled()
   })
 
   test('durable positions only grow, and reach what was appended', async () => {

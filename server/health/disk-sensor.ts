@@ -1,0 +1,77 @@
+/**
+ * Measures a server's syncs, and decides when to make one only to test the disk (a probe sync). The age of a
+ * running sync is counted in ticks, so a pause of the process does not make the disk look hung.
+ */
+import { HEALTH_LIMITS as LIMITS } from './limits.ts'
+import { RecentSamples } from './recent-samples.ts'
+
+export interface DiskTick {
+  /** The interval of the ticks. */
+  readonly stepMs: number
+  /** Whether the server is in no chain. */
+  readonly isSpare: boolean
+  /**
+   * Whether a store or a configuration is being written. Such a write may take long on a healthy disk, so its
+   * duration says nothing.
+   */
+  readonly isWriting: boolean
+}
+
+/** A sample is the mean of the syncs of one tick. So a burst of slow syncs counts by its length in time. */
+const SAMPLES = 7
+/** A running sync is reported from this age on. A younger one may be a single spike. */
+const AGE_SHOWN_MS = 1000
+
+export class DiskSensor {
+  readonly #samples = new RecentSamples(SAMPLES)
+  /** The syncs that are running. The age is null until their first tick. */
+  readonly #running = new Set<{ ageMs: number | null }>()
+  #endedCount = 0
+  #endedMs = 0
+  /** The time since a sync last ran. It begins high, so that a spare tests its disk at its start. */
+  #unusedMs = Number.POSITIVE_INFINITY
+  #wasWriting = false
+  /** Whether the disk has been slow, and the server has not worked in a chain with a quick disk since. */
+  #wasSlow = false
+
+  /** Notes the start of a sync. @returns the function to call with its duration when it has ended. */
+  onSync(): (tookMs: number) => void {
+    const sync = { ageMs: null }
+    this.#running.add(sync)
+    return (tookMs) => {
+      this.#running.delete(sync)
+      this.#endedCount++
+      this.#endedMs += tookMs
+    }
+  }
+
+  /** @returns whether the caller must begin a probe sync now. */
+  onTick({ stepMs, isSpare, isWriting }: DiskTick): boolean {
+    for (const sync of this.#running) sync.ageMs = sync.ageMs === null ? 0 : sync.ageMs + stepMs
+    this.#unusedMs = this.#endedCount + this.#running.size > 0 ? 0 : this.#unusedMs + stepMs
+    if (this.#endedCount > 0) this.#samples.add(this.#endedMs / this.#endedCount)
+    this.#endedCount = 0
+    this.#endedMs = 0
+
+    const isSlow = this.syncMs >= LIMITS.slowSyncMs
+    if (isSlow || !isSpare) this.#wasSlow = isSlow
+    const isInDoubt =
+      this.#wasSlow || this.#samples.newest >= LIMITS.slowSyncMs || (isWriting && this.#wasWriting)
+    this.#wasWriting = isWriting
+    if (isInDoubt) return this.#unusedMs >= LIMITS.diskProbeEveryMs
+    return isSpare && this.#unusedMs >= LIMITS.spareDiskProbeEveryMs
+  }
+
+  /** The age of the oldest running sync, or 0 if none runs. */
+  get runningMs(): number {
+    let oldestMs = 0
+    for (const { ageMs } of this.#running) oldestMs = Math.max(oldestMs, ageMs ?? 0)
+    return oldestMs
+  }
+
+  /** The typical duration of recent syncs, or the age of a running one if that is more. */
+  get syncMs(): number {
+    const { runningMs } = this
+    return Math.max(this.#samples.median, runningMs >= AGE_SHOWN_MS ? runningMs : 0)
+  }
+}

@@ -1,0 +1,242 @@
+/**
+ * Connects a server's sensors to its clock, disk and network, and publishes what they find
+ * (docs/architecture/health.md). The server only measures. The manager decides who is to blame.
+ */
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { type ClusterMap, silenceOf } from '../../protocol/cluster.ts'
+import type { HealthReport, LinkHealth } from '../../protocol/health.ts'
+import { asMillis, type Incarnation, type ServerId } from '../../protocol/ids.ts'
+import { NO_CHAIN, type Probe, type ProbeReply } from '../../protocol/peer-messages.ts'
+import type { ServerContext } from '../context.ts'
+import { DiskSensor } from './disk-sensor.ts'
+import { HEALTH_LIMITS as LIMITS } from './limits.ts'
+import { LinkSensor } from './link-sensor.ts'
+import { LoopSensor, type LoopTime } from './loop-sensor.ts'
+import { newsIn } from './news.ts'
+
+interface Link {
+  readonly sensor: LinkSensor
+  sharesChain: boolean
+  /** The transport's count of the bytes from that server, as of the last tick. */
+  receivedBytes: number
+}
+
+export class HealthMonitor {
+  readonly #server: ServerContext
+  readonly #disk = new DiskSensor()
+  readonly #loop = new LoopSensor()
+  /** The links that are probed. */
+  readonly #links = new Map<ServerId, Link>()
+  /** The newest known incarnation of each other server. */
+  readonly #incarnations = new Map<ServerId, Incarnation>()
+  #registered: ReadonlySet<string> = new Set()
+  /** The map from which the links were chosen, or null if they must be chosen again. */
+  #chosenFrom: ClusterMap | null = null
+  #isSpare = false
+  /** The time from which the next tick is so late that the process must have been paused. */
+  #tickLateAtMs = Number.POSITIVE_INFINITY
+  #pauseEndedMs = Number.NEGATIVE_INFINITY
+  #published: HealthReport | null = null
+  #publishedAtMs = 0
+
+  constructor(server: ServerContext) {
+    this.#server = server
+  }
+
+  /** What this server has measured up to now. */
+  get report(): HealthReport {
+    const { id, replicas, durability } = this.#server
+    const links: [ServerId, LinkHealth][] = []
+    for (const [server, { sensor }] of this.#links) {
+      const { health } = sensor
+      if (health !== null) links.push([server, health])
+    }
+    return {
+      server: id,
+      incarnation: replicas.incarnation,
+      // With a weaker durability no write waits for a sync, so a slow disk does not slow the chain.
+      syncMs: durability.present === 'sync' ? Math.round(this.#disk.syncMs) : 0,
+      isDiskHung: this.#disk.runningMs >= Math.max(LIMITS.hungMs, 4 * this.#silenceMs),
+      lagMs: Math.round(this.#loop.lagMs),
+      isBusy: this.#loop.isBusy,
+      links: Object.fromEntries(links),
+    }
+  }
+
+  /**
+   * Handles a tick of the server.
+   *
+   * @param stepMs - the interval that this tick ends.
+   * @param nextMs - the interval that it begins.
+   */
+  onTick(stepMs: number, nextMs: number): void {
+    const { options, outgoing, storageError } = this.#server
+    if (options.onHealth === undefined || storageError !== null) return
+    const nowMs = this.#nowMs
+    if (nowMs >= this.#tickLateAtMs) this.#pauseEndedMs = nowMs
+    this.#tickLateAtMs = nowMs + nextMs + LIMITS.pauseMs
+    this.#chooseLinks()
+    const silenceMs = this.#silenceMs
+    for (const [server, link] of this.#links) {
+      // A part of a large payload is a sign of life, too.
+      const receivedBytes = outgoing.carrier.receivedBytes?.(server) ?? 0
+      if (receivedBytes > link.receivedBytes) link.sensor.onHeard()
+      link.receivedBytes = receivedBytes
+      if (link.sensor.onTick({ stepMs, silenceMs, sharesChain: link.sharesChain })) this.#probe(server, link)
+    }
+    this.#watchDisk(stepMs)
+    this.#watchLoop()
+    this.#publish()
+  }
+
+  #publish(): void {
+    const { report } = this
+    const nowMs = this.#nowMs
+    const news = newsIn(report, this.#published)
+    if (news === 'nothing' || (news === 'numbers' && nowMs - this.#publishedAtMs < LIMITS.reportEveryMs))
+      return
+    if (this.#server.options.onHealth?.(report) !== true) return
+    this.#logDisk(report)
+    this.#published = report
+    this.#publishedAtMs = nowMs
+  }
+
+  // The disk and the event loop.
+
+  /** Notes the start of a sync. @returns the function to call when it has ended. */
+  beginSync(): () => void {
+    const beganMs = this.#nowMs
+    const onEnded = this.#disk.onSync()
+    return () => onEnded(this.#nowMs - beganMs)
+  }
+
+  #watchDisk(stepMs: number): void {
+    const { ports, configs } = this.#server
+    const isWriting = configs.isWriting || ports.isStoreWriting?.() === true
+    if (this.#disk.onTick({ stepMs, isSpare: this.#isSpare, isWriting })) ports.probeDisk?.(this.beginSync())
+  }
+
+  #logDisk({ isDiskHung }: HealthReport): void {
+    const { logger } = this.#server.ports
+    if (isDiskHung === (this.#published?.isDiskHung ?? false)) return
+    if (isDiskHung) logger.error({ runningMs: this.#disk.runningMs }, 'the disk hangs: a sync does not end')
+    else logger.warn('the disk answers again')
+  }
+
+  #watchLoop(): void {
+    const delayMs = this.#loop.onTick(this.#nowMs)
+    if (delayMs === null) return
+    const began = this.#loopTime()
+    this.#server.ports.timers.after(delayMs, () => this.#loop.onTimer(delayMs, began, this.#loopTime()))
+  }
+
+  #loopTime(): LoopTime {
+    return { nowMs: this.#nowMs, cpuMs: this.#server.ports.cpuMs?.() ?? 0 }
+  }
+
+  // The other servers.
+
+  /** Notes which servers are registered. A server that has left the cluster is no longer probed. */
+  learnRegistered(servers: readonly string[]): void {
+    this.#registered = new Set(servers)
+    this.#chosenFrom = null
+  }
+
+  /** Notes a server's incarnation. What was measured about another incarnation is forgotten. */
+  learnIncarnation(server: ServerId, incarnation: Incarnation): void {
+    if (server === this.#server.id || this.#incarnations.get(server) === incarnation) return
+    this.#incarnations.set(server, incarnation)
+    this.#links.delete(server)
+    this.#chosenFrom = null
+  }
+
+  /**
+   * Chooses whom to probe. All servers of a chain probe each other, so that a third one can tell which end of
+   * a broken link is at fault. A server in no chain and all others probe each other, too, so that the manager
+   * knows whether it would be a good member.
+   */
+  #chooseLinks(): void {
+    const { id, view } = this.#server
+    if (this.#chosenFrom === view.map) return
+    this.#chosenFrom = view.map
+    const chains = view.chains.map(serversOf)
+    const inChains = new Set(chains.flat())
+    const inOwnChains = new Set(chains.filter((servers) => servers.includes(id)).flat())
+    this.#isSpare = !inChains.has(id)
+    for (const [server, incarnation] of this.#incarnations) {
+      const sharesChain = inOwnChains.has(server)
+      const known = this.#links.get(server)
+      if (!sharesChain && !(this.#registered.has(server) && (this.#isSpare || !inChains.has(server))))
+        this.#links.delete(server)
+      else if (known !== undefined) known.sharesChain = sharesChain
+      else
+        this.#links.set(server, {
+          sensor: new LinkSensor(incarnation, this.#nowMs),
+          sharesChain,
+          receivedBytes: 0,
+        })
+    }
+  }
+
+  /** Notes that a payload has arrived from a server. */
+  onHeard(from: ServerId): void {
+    this.#links.get(from)?.sensor.onHeard()
+  }
+
+  #probe(server: ServerId, { sensor }: Link): void {
+    const { outgoing, iteration } = this.#server
+    outgoing.toServer(server, NO_CHAIN, {
+      type: 'probe',
+      sentAt: asMillis(this.#nowMs),
+      wasQueued: this.#isSaturated(server),
+      isUnheard: sensor.isSilent,
+    })
+    iteration.schedule()
+  }
+
+  onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: Probe): void {
+    const { outgoing, replicas } = this.#server
+    outgoing.toServer(from, NO_CHAIN, {
+      type: 'probe-reply',
+      sentAt,
+      wasQueued: wasQueued || this.#isSaturated(from),
+      incarnation: replicas.incarnation,
+    })
+    const link = this.#links.get(from)
+    if (link === undefined) return
+    // After a pause, the probes of all others say that they did not hear this server. That is no fault of the
+    // links, and passing it on would accuse the healthy servers.
+    const nowMs = this.#nowMs
+    const wasPaused = nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < LIMITS.afterPauseMs
+    link.sensor.onProbe(isUnheard && !wasPaused)
+    if (isUnheard) this.#publish()
+  }
+
+  onProbeReply(from: ServerId, { sentAt, wasQueued, incarnation }: ProbeReply): void {
+    this.learnIncarnation(from, incarnation)
+    this.#links.get(from)?.sensor.onAnswer(sentAt, this.#nowMs, wasQueued)
+  }
+
+  /** Handles a broken link. @param isRefused - whether nobody listens at the server's address. */
+  onDown(server: ServerId, isRefused: boolean): void {
+    const link = this.#links.get(server)
+    if (link === undefined) return
+    if (link.sensor.onDown(isRefused, this.#nowMs)) this.#probe(server, link)
+    if (isRefused) this.#publish()
+  }
+
+  #isSaturated(server: ServerId): boolean {
+    return (this.#server.outgoing.carrier.waitingBytes?.(server) ?? 0) > LIMITS.saturatedBytes
+  }
+
+  get #silenceMs(): number {
+    return silenceOf(this.#server.ports.memory?.options ?? {})
+  }
+
+  get #nowMs(): number {
+    return this.#server.ports.clock.nowMs()
+  }
+}
+
+const serversOf = ({ members, joining }: ChainConfig): ServerId[] =>
+  [...members, ...(joining === null ? [] : [joining])].map(({ server }) => server)

@@ -1,0 +1,44 @@
+/** The times and thresholds of a server's measurements. docs/architecture/health.md explains them. */
+export const HEALTH_LIMITS = {
+  /** A server that shares a chain with this one is probed this often, to measure the round trip. */
+  probeEveryMs: 400,
+  /** It is also probed when nothing has arrived from it for this long. */
+  quietMs: 200,
+  /** The interval of probes to and from a server that is in no chain. */
+  spareProbeEveryMs: 2000,
+  /** A server that does not answer is probed this often. */
+  probeRetryMs: 1000,
+  /** The time of silence grows by this many round trips, which is enough to open a new connection. */
+  silenceRoundTrips: 4,
+  /** The time of silence grows by this much while the round trip is unknown. */
+  firstAnswerMs: 3000,
+  /** A tick that is this late shows that the process was paused. */
+  pauseMs: 100,
+  /** For this long after a pause, the server does not pass on that others cannot hear it. */
+  afterPauseMs: 1000,
+  /** A link is saturated if more bytes than this wait for it. A round trip then shows its queue. */
+  saturatedBytes: 64 * 1024,
+  /**
+   * The disk counts as hung if a sync has run for this long, or for four times of silence if that is more.
+   */
+  hungMs: 2000,
+  /** A disk whose syncs take this long is probed until it is quick again. */
+  slowSyncMs: 40,
+  /** The interval of probe syncs while the disk is in doubt. */
+  diskProbeEveryMs: 1000,
+  /** The interval of probe syncs at a server that is in no chain, and whose disk was never slow. */
+  spareDiskProbeEveryMs: 30_000,
+  /** The lag of the event loop counts only while the process uses less than this share of a core. */
+  idleCpuShare: 0.2,
+  /**
+   * A process is busy from this share of a core on, and until it uses less than `calmCpuShare`. The share is
+   * low, because an overloaded process on a crowded machine never gets a whole core.
+   */
+  busyCpuShare: 0.25,
+  calmCpuShare: 0.15,
+  /** A duration is reported again if it has changed by this many milliseconds, and by `newsFactor`. */
+  newsMs: 10,
+  newsFactor: 1.3,
+  /** The least time between two reports, unless a link or the disk has changed its state. */
+  reportEveryMs: 500,
+} as const

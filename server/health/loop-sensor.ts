@@ -1,0 +1,57 @@
+/**
+ * Measures how late the event loop runs a timer, and how much CPU time the process uses. A late timer in a
+ * process that works hard shows its load. In a process that does almost nothing, it shows that the machine
+ * does not let the process run.
+ */
+import { HEALTH_LIMITS as LIMITS } from './limits.ts'
+import { RecentSamples } from './recent-samples.ts'
+
+/** The monotonic clock, and the CPU time that the process has used so far. */
+export interface LoopTime {
+  readonly nowMs: number
+  readonly cpuMs: number
+}
+
+const SAMPLES = 5
+const SAMPLE_EVERY_MS = 200
+/**
+ * The delays of the timer, which are used in turn. The server's ticks would not do. A process that is stopped
+ * in the rhythm of its ticks, as by a CPU quota with a period of 100 ms, runs each of them in time.
+ */
+const DELAYS_MS = [15, 35, 55]
+const CPU_WINDOW_MS = 1000
+
+export class LoopSensor {
+  readonly #samples = new RecentSamples(SAMPLES)
+  #sampleCount = 0
+  #sampledAtMs = Number.NEGATIVE_INFINITY
+  #window: LoopTime | null = null
+  #isBusy = false
+
+  /** @returns the delay of a timer that the caller must start now, or null if no sample is due. */
+  onTick(nowMs: number): number | null {
+    if (nowMs - this.#sampledAtMs < SAMPLE_EVERY_MS * 0.9) return null
+    this.#sampledAtMs = nowMs
+    return DELAYS_MS[this.#sampleCount++ % DELAYS_MS.length] ?? null
+  }
+
+  /** Handles a timer that was started at `began`, and has run at `ended`. */
+  onTimer(delayMs: number, began: LoopTime, ended: LoopTime): void {
+    const isIdle = cpuShare(began, ended) < LIMITS.idleCpuShare
+    this.#samples.add(isIdle ? Math.max(0, ended.nowMs - began.nowMs - delayMs) : 0)
+    this.#window ??= began
+    if (ended.nowMs - this.#window.nowMs < CPU_WINDOW_MS) return
+    this.#isBusy = cpuShare(this.#window, ended) >= (this.#isBusy ? LIMITS.calmCpuShare : LIMITS.busyCpuShare)
+    this.#window = ended
+  }
+
+  get lagMs(): number {
+    return this.#samples.median
+  }
+
+  get isBusy(): boolean {
+    return this.#isBusy
+  }
+}
+
+const cpuShare = (from: LoopTime, to: LoopTime): number => (to.cpuMs - from.cpuMs) / (to.nowMs - from.nowMs)
