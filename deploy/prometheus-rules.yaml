@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: Members of a chain share a zone, although servers run in other zones
           action: catenary status names the chain and says what to do.
+      - alert: CatenaryMemberDemoted
+        expr: max(catenary_manager_probations) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A server was demoted because it is slow, hung or cut off, and may not return yet
+          action: catenary status names it, with the numbers that decided it. Repair its disk, its machine or its links.
       - alert: CatenaryTooFewMembers
         expr: max by (chain) (catenary_chain_serving_members) < max by (chain) (catenary_chain_wanted_members)
         for: 5m

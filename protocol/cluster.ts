@@ -39,6 +39,8 @@ export interface ClusterOptions {
   readonly replication: Replication
   /** Whether the manager moves replicas automatically to balance the load of the servers. Default: false. */
   readonly autoBalance?: boolean
+  /** Whether the manager replaces members that make their chain slow. Default: true. */
+  readonly demoteSlow?: boolean
   /**
    * The timeout of the data servers' coordinator sessions, and so the longest time until a dead server is
    * noticed.
@@ -74,6 +76,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
   sessionTimeoutMs: count,
   silenceMs: ifValid(positiveCount),
   autoBalance: ifValid(v.literal(true)),
+  demoteSlow: ifValid(v.literal(false)),
   unwantedChains: ifValid(validItems(v.pipe(v.string(), v.transform(asChainId)))),
   chainReplicas: ifValid(v.pipe(validByName(positiveCount), v.minEntries(1))),
   placement: ifValid(placementSchema),

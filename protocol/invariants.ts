@@ -19,6 +19,7 @@ export const INVARIANTS = {
   OneOwner: 'a slot belongs to exactly one chain, and no other chain serves it',
   OneCluster: 'what belongs to one cluster never enters another one',
   ServingNeverEmpty: 'a configuration never loses its last serving member',
+  TwoServeOn: 'a member is demoted for slowness only if two others go on serving',
   HandoffBeforeServing: 'a joiner serves only after its predecessor handed off in that epoch',
   ElectionSafety: 'at most one leader is elected in a term',
   LeaderAppendOnly: 'a leader never overwrites or deletes entries of its log',

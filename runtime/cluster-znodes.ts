@@ -35,6 +35,7 @@ import {
   validByName,
   validItems,
 } from '../protocol/json.ts'
+import { type Probation, probationSchema } from '../protocol/probation.ts'
 import { joinRanges } from '../protocol/slots.ts'
 
 export const TREE = '/catenary'
@@ -49,6 +50,7 @@ export const PATHS = {
   drain: '/catenary/drain',
   orders: '/catenary/orders',
   notes: '/catenary/notes',
+  probations: '/catenary/probations',
   users: '/catenary/users',
   slotOrders: '/catenary/slots',
 } as const
@@ -214,3 +216,12 @@ const notesSchema = validItems(v.object({ chain: anyChain, reason: v.string() })
 
 /** Parses `/catenary/notes`, the leading manager's notes about chains. Invalid notes are skipped. */
 export const notesFromJson = (json: string): ChainNote[] => parseJson(notesSchema, json) ?? []
+
+/** Encodes `/catenary/probations`. Like the notes, they must fit into one znode. */
+export const probationsToJson = (probations: readonly Probation[]): string =>
+  JSON.stringify(probations.slice(-NOTES_MAX))
+
+const probationsSchema = validItems(probationSchema)
+
+/** Parses `/catenary/probations`. Invalid records are skipped. */
+export const probationsFromJson = (json: string): Probation[] => parseJson(probationsSchema, json) ?? []

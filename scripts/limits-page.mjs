@@ -40,6 +40,21 @@ const SECTIONS = {
     ['protocol', 'SILENCE_MS', 'the silence after which another server is reported, plus four round trips'],
     ['server', 'hungMs', 'the age of a sync at which the disk counts as hung'],
   ],
+  'Slow and unreachable members': [
+    [
+      'coordinator/manager',
+      'hearingMs',
+      'the wait for further reports before a member is blamed for a stall',
+    ],
+    ['coordinator/manager', 'longHearingMs', 'the same wait if the evidence is weak'],
+    ['coordinator/manager', 'dragMs', 'the least delay for which a member is demoted'],
+    ['coordinator/manager', 'dragPatienceMaxMs', 'the time for which that delay is tolerated'],
+    ['coordinator/manager', 'dragPatienceMinMs', 'the time for which any delay is tolerated'],
+    ['coordinator/manager', 'probationMs', 'the first probation of a server that was unreachable or hung'],
+    ['coordinator/manager', 'slowProbationMs', 'the first probation of a slow server'],
+    ['coordinator/manager', 'probationMaxMs', 'the longest probation'],
+    ['coordinator/manager', 'probationForgottenMs', 'the time after which an ended probation is forgotten'],
+  ],
   'The native protocol': [
     ['protocol', 'frameBytesMax', 'the payload of a frame'],
     ['protocol', 'queueBytesMax', 'data that waits for one peer'],

@@ -48,6 +48,8 @@ const MANAGER_ROUND_MS = 250
  * some requests arrive after the chain is gone.
  */
 const LINGER_MS = 300
+/** The longest probation. It is short, so that a run does not wait long for its chains to be whole again. */
+const PROBATION_MAX_MS = 16_000
 /**
  * Delay before a store flushes to disk, in runs of the quorum protocol. That protocol truncates its log after
  * each flush. So with a short delay, a lagging member often needs entries that are already deleted, which we
@@ -403,7 +405,7 @@ export class SimCluster extends World {
         name: process.name,
         options: this.options,
         clusterId: this.clusterId,
-        limits: { lingerMs: LINGER_MS },
+        limits: { lingerMs: LINGER_MS, probationMaxMs: PROBATION_MAX_MS },
         roundEveryMs: MANAGER_ROUND_MS * this.shape.pace,
       },
     )

@@ -36,6 +36,11 @@ export const settingsCommand = command({
       describe:
         'Whether members move by themselves to even out the work, as catenary rebalance --auto changes it',
     },
+    'demote-slow': {
+      choices: ['on', 'off'] as const,
+      describe:
+        'Whether a member that makes its chain slow is replaced. Dead, cut-off and hung ones always are',
+    },
     ...yesOption,
     ...jsonOption,
     ...ensembleOptions,
@@ -47,7 +52,7 @@ export const settingsCommand = command({
     '$0 settings --session-timeout 5000': 'returns when every server has a session of that length',
   },
   epilogue: [
-    'replicas, placement and auto-balance: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
+    'replicas, placement, auto-balance and demote-slow: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from the moment at which its registration has moved to a new session; this command waits for that. A server that was started with --session-timeout keeps its own.',
     'silence-timeout: at each server as soon as it hears of the change. Four round trips are added to it.',
     'A change that makes acknowledged writes less safe needs --yes.',
@@ -64,6 +69,7 @@ export const settingsCommand = command({
         ...(replicas !== undefined && withReplicas(before.options, replicas, undefined)),
         ...(placement !== undefined && { placement }),
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
+        ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
       }
       if (Object.keys(change).length > 0) {
         checkChange(before, change)
@@ -83,10 +89,8 @@ export const settingsCommand = command({
 
 /** @throws if the cluster's replication protocol or its placement does not allow this change. */
 export function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptions>): void {
-  if (
-    hasFixedMembers(now.replication) &&
-    (change.replicationFactor ?? change.placement ?? change.autoBalance) !== undefined
-  )
+  const ofMembers = change.replicationFactor ?? change.placement ?? change.autoBalance ?? change.demoteSlow
+  if (hasFixedMembers(now.replication) && ofMembers !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
   checkPlacement({ ...now, ...change })
 }
@@ -123,6 +127,7 @@ export function settingsText(tree: ClusterTree): string {
       ['replicas', replicationFactor, single.join(', ')],
       ['placement', placementToText(placement), placementRemarks(tree)],
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
+      ['demote-slow', tree.options.demoteSlow === false ? 'off' : 'on', ''],
       ['durability', durability, notYetDurable(tree) ?? ''],
       ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, timeoutRemarks(tree)],
       ['silence-timeout', `${silenceOf(tree.options)} ms`, ''],

@@ -15,6 +15,7 @@ import {
   headOrderPath,
   notesToJson,
   PATHS,
+  probationsToJson,
   resetPath,
   slotOrderPath,
   TREE,
@@ -25,6 +26,7 @@ import { plan } from '../manager/planner.ts'
 import { isAtRest } from '../manager/rest.ts'
 import {
   type ChainNote,
+  type ManagerView,
   newPlannerState,
   type Plan,
   type PlannerState,
@@ -129,6 +131,7 @@ export class ManagerLoop implements Manager {
   #isBehind = true
   #waiting: readonly ChainNote[] = []
   #misplaced: readonly ChainNote[] = []
+  #demoted: readonly ChainNote[] = []
   #lastChange: string | null = null
   #problem: string | null = null
   #changes = 0
@@ -166,6 +169,7 @@ export class ManagerLoop implements Manager {
       cluster: this.#term?.cluster?.options ?? null,
       waiting: this.#waiting,
       misplaced: this.#misplaced,
+      demoted: this.#demoted,
       lastChange: this.#lastChange,
       changes: this.#changes,
     }
@@ -243,6 +247,7 @@ export class ManagerLoop implements Manager {
       term.notes = null
       this.#waiting = []
       this.#misplaced = []
+      this.#demoted = []
       if (this.#hostLeadsIn !== null) await term.candidacy.claim(this.#hostLeadsIn)
       return 'something changes' // a watch fires when the manager ahead of us in the election leaves
     }
@@ -385,7 +390,8 @@ export class ManagerLoop implements Manager {
       ...next.doneOrders.map((order) => this.#endOrder(order)),
       ...next.endedMoves.map((ended) => this.#endMove(ended)),
       next.isBalanced ? this.#endBalance() : DONE,
-      this.#writeNotes(term, [...next.waiting, ...next.misplaced]),
+      this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted]),
+      this.#writeProbations(view, next),
     ])
     return isAtRest(view, office.state, next) && !term.mirror.isStale ? 'something changes' : 'time passes'
   }
@@ -435,13 +441,23 @@ export class ManagerLoop implements Manager {
     const json = notesToJson(notes)
     if (json === term.notes) return
     term.notes = null
+    await this.#put(PATHS.notes, json)
+    term.notes = json
+  }
+
+  /** Stores the probations if they have changed, so that the next manager continues them. */
+  async #writeProbations({ probations: stored = [] }: ManagerView, { probations }: Plan): Promise<void> {
+    const json = probationsToJson(probations)
+    if (json !== probationsToJson(stored)) await this.#put(PATHS.probations, json)
+  }
+
+  async #put(path: string, json: string): Promise<void> {
     try {
-      await this.#client.setData(PATHS.notes, json)
+      await this.#client.setData(path, json)
     } catch (error) {
       if (!isCoordinatorError(error, 'NO_NODE')) throw error
-      await this.#client.create(PATHS.notes, json)
+      await this.#client.create(path, json)
     }
-    term.notes = json
   }
 
   async #refuseReset({ chain, reason }: ChainNote): Promise<void> {
@@ -479,14 +495,15 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Logs why chains are waiting or are badly placed. A reason that the previous plan already had is not
-   * logged again.
+   * Logs why chains are waiting or are badly placed, and who is on probation. A reason that the previous plan
+   * already had is not logged again.
    */
-  #tell({ waiting, misplaced }: Pick<Plan, 'waiting' | 'misplaced'>): void {
-    const told = new Set([...this.#waiting, ...this.#misplaced].map(({ reason }) => reason))
-    for (const { chain, reason } of [...waiting, ...misplaced])
+  #tell({ waiting, misplaced, demoted }: Plan): void {
+    const told = new Set([...this.#waiting, ...this.#misplaced, ...this.#demoted].map(({ reason }) => reason))
+    for (const { chain, reason } of [...waiting, ...misplaced, ...demoted])
       if (!told.has(reason)) this.#logger.warn({ chain }, reason)
     this.#waiting = waiting
     this.#misplaced = misplaced
+    this.#demoted = demoted
   }
 }

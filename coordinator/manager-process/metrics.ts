@@ -34,6 +34,11 @@ export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
     'Chains whose members share a zone although servers in others run; /status says which',
     ({ misplaced }) => misplaced.length,
   ),
+  gaugeOf(
+    'catenary_manager_probations',
+    'Running servers that were demoted from a chain and may not return yet; /status says why',
+    ({ demoted }) => demoted.length,
+  ),
 ]
 
 export const managerMetrics = (look: () => ManagerView): MetricPage<ManagerView> =>

@@ -17,6 +17,8 @@ export const managerStatusSchema = v.object({
   waiting: v.array(chainNoteSchema),
   /** Chains that have several members in one failure zone, although other zones are available. */
   misplaced: v.array(chainNoteSchema),
+  /** The running servers that are on probation, each with the evidence for its demotion. */
+  demoted: v.optional(v.array(chainNoteSchema), []),
   /** The reason for the last configuration that this manager wrote. */
   lastChange: v.nullable(v.string()),
   changes: v.number(),

@@ -11,11 +11,13 @@
  * 3. The configuration is read, with n4 in it, and its version is current: the compare-and-set that drops n4
  *    would succeed.
  */
+
 import type { CoordinatorClient, Znode } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import type { Probation } from '../../protocol/probation.ts'
 import {
   chainFromJson,
   chainPath,
@@ -26,6 +28,7 @@ import {
   ordersFromData,
   ownerFromJson,
   PATHS,
+  probationsFromJson,
   registrationFromJson,
   reportFromJson,
   resetFromJson,
@@ -39,7 +42,7 @@ import type { ChainView, DrainOrder, ManagerView, Orders, SlotOrder } from '../m
 
 type TreeView = Pick<
   ManagerView,
-  'chains' | 'servers' | 'drains' | 'orders' | 'silent' | 'health' | 'slotOrders'
+  'chains' | 'servers' | 'drains' | 'orders' | 'silent' | 'health' | 'probations' | 'slotOrders'
 >
 
 interface Cell<Value> {
@@ -106,8 +109,9 @@ export class TreeMirror {
     const chainIds = (await this.#list(PATHS.chains)).map(asChainId)
     const heads = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
     const { servers, silent } = await this.#readServers()
-    const [health, drains, orders, slotOrders, ...reports] = await Promise.all([
+    const [health, probations, drains, orders, slotOrders, ...reports] = await Promise.all([
       this.#readHealth(servers),
+      this.#readProbations(),
       this.#readDrains(),
       this.#readOrders(),
       this.#readSlotOrders(),
@@ -119,7 +123,7 @@ export class TreeMirror {
       if (head) chains.set(chain, { ...head, reports: reports[i] ?? [] })
     }
     this.#forgetExcept(chainIds, { servers, drains, slotOrders })
-    return { chains, servers, drains, orders, silent, health, slotOrders }
+    return { chains, servers, drains, orders, silent, health, probations, slotOrders }
   }
 
   async #readChain(chain: ChainId): Promise<Omit<ChainView, 'reports'> | null> {
@@ -165,6 +169,11 @@ export class TreeMirror {
         health.set(report.server, report)
     }
     return health
+  }
+
+  async #readProbations(): Promise<Probation[]> {
+    const znode = await this.#read(PATHS.probations, 'also when missing')
+    return znode ? this.#saidBy(znode, probationsFromJson) : []
   }
 
   async #readDrains(): Promise<Map<ServerId, DrainOrder>> {

@@ -27,6 +27,8 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
   invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => story(proposal))
   const stays = servingMembers(after).some(({ leaving }) => !leaving)
   invariant('ServingNeverEmpty', stays, () => `all who serve were asked to leave: ${story(proposal)}`)
+  const staying = servingMembers(after).filter((member) => !member.leaving && isLive(view, member))
+  invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => story(proposal))
   invariant('EpochFence', seeds || after.epoch === (before?.epoch ?? 0) + 1, () => story(proposal))
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
     const registration = view.servers.get(server)

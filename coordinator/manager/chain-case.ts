@@ -38,8 +38,14 @@ export interface Change {
 
 export const stateOf = ({ config, reports }: ChainCase, who: Joiner) =>
   validReport(reports, config, who)?.state
-const isStaying = ({ view }: ChainCase, member: Member) =>
-  isLive(view, member) && !member.leaving && !isDraining(view, member.server)
+const isStaying = (chain: ChainCase, member: Member) =>
+  isLive(chain.view, member) &&
+  !member.leaving &&
+  !isDraining(chain.view, member.server) &&
+  !awaitsReplacement(chain, member)
+/** Whether a member is slow. In a chain that is to have one member, no replacement is needed. */
+const awaitsReplacement = (chain: ChainCase, { server }: Member) =>
+  wantedOf(chain) > 1 && chain.state.drags.get(chain.config.chain)?.get(server)?.isProven === true
 export const without = (config: ChainConfig, gone: readonly Member[]) =>
   config.members.filter((member) => !gone.includes(member))
 export const withMember = (config: ChainConfig, old: Member, changes: Partial<Member>) =>
@@ -53,10 +59,7 @@ export const leave = ({ config }: ChainCase, member: Member, why: string): Chang
   members: withMember(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
-/**
- * Asks a healthy member to leave the chain. Unlike a member that is suspected of failure, it gets no backoff,
- * so it may rejoin immediately.
- */
+/** Asks a healthy member to leave the chain. It may rejoin immediately. */
 export function release(chain: ChainCase, member: Member, why: string): Change {
   chain.state.releases.set(chain.config.chain, member.server)
   return leave(chain, member, why)
@@ -74,8 +77,8 @@ export const searchOf = (chain: ChainCase): SpareSearch => ({
 })
 
 /**
- * Returns the members that will remain in the chain: they are alive, are not leaving, and no operator is
- * draining their server.
+ * Returns the members that will remain in the chain: they are alive, are neither leaving nor slow, and no
+ * operator is draining their server.
  */
 export const stayingMembers = (chain: ChainCase): Member[] =>
   chain.config.members.filter((member) => isStaying(chain, member))

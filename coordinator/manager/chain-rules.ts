@@ -1,5 +1,4 @@
 import type { Member } from '../../protocol/chain-config.ts'
-import { asMillis } from '../../protocol/ids.ts'
 import {
   type ChainCase,
   type Change,
@@ -15,8 +14,8 @@ import {
   withMember,
   without,
 } from './chain-case.ts'
+import { cancelBlamedJoin, demoteSlow, dropBlamed } from './health-rules.ts'
 import { comeBack } from './last-member.ts'
-import { ripeSuspicions } from './memory.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
 import { raiseProtocolVersion } from './protocol-version.ts'
 import { moveHead, releaseSurplus, replacesMember, rotateChain } from './shape-rules.ts'
@@ -36,9 +35,11 @@ const RULES: readonly Rule[] = [
   keepOneStaying,
   dropFailedNewcomer,
   dropLeft,
+  dropBlamed,
+  cancelBlamedJoin,
   tendJoiner,
   demoteFailed,
-  demoteSuspect,
+  demoteSlow,
   addJoiner,
   drainMember,
   rotateChain,
@@ -214,44 +215,11 @@ function demoteFailed(chain: ChainCase): Change | null {
   return null
 }
 
-/**
- * Asks a member to leave if another member suspects it of being slow or unreachable. This happens at most
- * once per `demotionEveryMs`, and only if two members keep serving. Otherwise false suspicions could remove
- * one healthy member after another.
- */
-function demoteSuspect(chain: ChainCase): Change | null {
-  const { config, state, view } = chain
-  for (const { by, suspect } of ripeSuspicions(view, state, config)) {
-    const story = `is suspected by ${by}`
-    if (config.joining?.server === suspect) {
-      const rejoinMs = asMillis(view.nowMs + state.limits.rejoinBackoffMs)
-      state.backoffs.set(`${config.chain}/${suspect}`, { untilMs: rejoinMs, whileAloneMs: rejoinMs })
-      return {
-        step: 'cancel-join',
-        joining: null,
-        reason: `${suspect} ${story}: it no longer joins ${config.chain}`,
-      }
-    }
-    const member = config.members.find(({ server }) => server === suspect)
-    if (!member || !isLive(view, member) || someoneLeaves(chain)) continue
-    const lastDemotion = state.demotions.get(config.chain)
-    const tooSoon = lastDemotion !== undefined && view.nowMs - lastDemotion < state.limits.demotionEveryMs
-    // Removing a serving member must leave two others serving. For a member that is not serving yet, one
-    // other is enough, because that member only delays the chain.
-    const enough = othersServing(chain, member).length >= (member.serving ? 2 : 1)
-    if (enough && !tooSoon) return leave(chain, member, story)
-    chain.wait(
-      `${suspect} ${story}, but ${enough ? 'another was demoted a moment ago' : `too few would serve ${config.chain}`}`,
-    )
-  }
-  return null
-}
-
 /** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
 function addJoiner(chain: ChainCase): Change | null {
   const { config, load, state, view } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
-  // If a member is leaving without a backoff (see `release`), wait for it. It can rejoin in a moment and
+  // If a member is leaving although it is healthy (see `release`), wait for it. It can rejoin in a moment and
   // still has its data, whereas another server would have to copy all data.
   const released = config.members.find(({ server }) => server === state.releases.get(config.chain))
   if (released?.leaving && isLive(view, released)) return null

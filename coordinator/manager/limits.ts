@@ -18,21 +18,33 @@ export interface PlannerLimits {
    */
   readonly quietMs: number
   /**
-   * A member is asked to leave its chain only after another member has suspected it of failure for this long.
+   * If further reports could change which member is to blame for a stall, the manager waits this long for
+   * them.
    */
-  readonly suspicionMs: number
+  readonly hearingMs: number
+  /** The wait for further reports if the evidence is weak, or if only a spare can decide the case. */
+  readonly longHearingMs: number
+  /** A member drags if a write would be this much faster without it, and also `dragFactor` times as fast. */
+  readonly dragMs: number
+  readonly dragFactor: number
   /**
-   * Minimum time between two removals of suspected members from one chain. It keeps false suspicions from
-   * removing many members quickly.
+   * A member that drags by `dragMs` is demoted after this long. If it drags twice as much, it is demoted in
+   * half the time, but never before `dragPatienceMinMs`.
    */
-  readonly demotionEveryMs: number
+  readonly dragPatienceMaxMs: number
+  readonly dragPatienceMinMs: number
+  /** The first probation of a server that was unreachable, or whose disk hung. */
+  readonly probationMs: number
+  /** The first probation of a slow server. */
+  readonly slowProbationMs: number
+  /** A probation doubles with each demotion, up to this length. */
+  readonly probationMaxMs: number
+  /** A probation ends only after good probes for a quarter of its length, but at most for this long. */
+  readonly goodProbesMaxMs: number
+  /** A probation is forgotten this long after its end. The server's next one is then a first one again. */
+  readonly probationForgottenMs: number
   /** After a server has failed to join a chain, it must wait this long before it may try that chain again. */
   readonly rejoinBackoffMs: number
-  /**
-   * A server that was asked to leave a chain because it was suspected of failure may not rejoin it for this
-   * long.
-   */
-  readonly demotedBackoffMs: number
   /**
    * Timeout for a rotation, in which the head stops accepting writes and then becomes the tail. If the
    * rotation takes longer, it is aborted.
@@ -67,10 +79,18 @@ export const PLANNER_LIMITS: PlannerLimits = {
   graceMs: null,
   gatherMs: 10_000,
   quietMs: 2_000,
-  suspicionMs: 3_000,
-  demotionEveryMs: 30_000,
+  hearingMs: 500,
+  longHearingMs: 3_000,
+  dragMs: 50,
+  dragFactor: 4,
+  dragPatienceMaxMs: 8_000,
+  dragPatienceMinMs: 2_000,
+  probationMs: 1_000,
+  slowProbationMs: 10_000,
+  probationMaxMs: 1_800_000,
+  goodProbesMaxMs: 30_000,
+  probationForgottenMs: 1_800_000,
   rejoinBackoffMs: 5_000,
-  demotedBackoffMs: 60_000,
   yieldMs: 5_000,
   rotationBackoffMs: 30_000,
   joinsPerServerMax: 8,

@@ -8,6 +8,8 @@ import {
 import { membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
+import { wouldDrag } from './drag.ts'
+import { whyUnfit } from './probation.ts'
 import { groupedBy, siteRank, unplacedCount, zoneOf } from './sites.ts'
 import { compareKeys, isDraining, type ManagerView, type PlannerState } from './view.ts'
 
@@ -258,12 +260,12 @@ export interface SpareSearch {
 }
 
 /**
- * Returns the servers that could join the chain: registered, not in the chain, not draining, not in a
- * backoff, with enough disk space, and supporting the chain's protocol version.
+ * Returns the servers that could join the chain: registered, not in the chain, not draining, healthy, not
+ * on probation, with enough disk space, and supporting the chain's protocol version.
  */
 export const sparesFor = (search: SpareSearch): ServerRegistration[] =>
   outsiders(search).filter(
-    (server) => hasRoom(search, server) && !isTooOld(search, server) && !isOnProbation(search, server.server),
+    (server) => hasRoom(search, server) && !isTooOld(search, server) && whyKeptOut(search, server) === null,
   )
 
 const outsiders = ({ view, config }: SpareSearch): ServerRegistration[] =>
@@ -285,14 +287,11 @@ const hasRoom = ({ config }: SpareSearch, { full, holds }: ServerRegistration) =
 const isTooOld = ({ config }: SpareSearch, server: ServerRegistration) =>
   protocolVersionOf(server) < protocolVersionOf(config)
 
-/**
- * Whether the server must still wait before it joins this chain, because it recently failed to join it, or
- * was removed from it on suspicion of failure.
- */
-function isOnProbation({ view, state, config, staying }: SpareSearch, server: ServerId): boolean {
-  const alone = staying.filter(({ serving }) => serving).length < 2
-  const backoff = state.backoffs.get(`${config.chain}/${server}`)
-  return backoff !== undefined && (alone ? backoff.whileAloneMs : backoff.untilMs) > view.nowMs
+/** Returns why a server may not join this chain for the time being, or null if it may. */
+function whyKeptOut({ view, state, config }: SpareSearch, server: ServerRegistration): string | null {
+  if (state.backoffs.has(`${config.chain}/${server.server}`)) return 'could not join, and will be tried again'
+  const unfit = whyUnfit(view, state, config, server)
+  return unfit === 'hung' ? 'has a hung disk' : unfit && `is ${unfit}`
 }
 
 /** Explains to operators why `chooseSpare` found no server. */
@@ -305,16 +304,17 @@ export function whyNoSpare(search: SpareSearch): string {
   if (old.length > 0) return `the chain uses a newer version of the protocol: upgrade ${named(old)}`
   const failed = others.filter((server) => hasRoom(search, server))
   if (failed.length === 0) return `there is no room on the disk of ${named(others)}`
-  return `${named(failed)} could not join, or did not keep up, and will be tried again`
+  return failed.map((one) => `${one.server} ${whyKeptOut(search, one)}`).join(', ')
 }
 
 /**
  * Returns the best server to add to the chain, among those that are not busy with too many other joins. It
  * prefers, in this order:
- * 1. a server in a site that lacks members;
- * 2. the member that has left only to change its position;
- * 3. a server in a failure zone that the chain does not use yet;
- * 4. a server with the chain's data on disk, because it copies only the missing entries.
+ * 1. a server that is not slow;
+ * 2. a server in a site that lacks members;
+ * 3. the member that has left only to change its position;
+ * 4. a server in a failure zone that the chain does not use yet;
+ * 5. a server with the chain's data on disk, because it copies only the missing entries.
  */
 export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const { view, state, load, config, staying } = search
@@ -322,6 +322,7 @@ export function chooseSpare(search: SpareSearch): ServerRegistration | null {
   const homes = registrationsOf(view, members)
   const rejoins = state.rejoins.get(config.chain)
   const rank = (candidate: ServerRegistration) => [
+    Number(wouldDrag(view, state.limits, staying, candidate)),
     unplacedCount(view, [...members, candidate.server]),
     candidate.server === rejoins ? 0 : 1,
     siteRank(view, members, candidate.site),

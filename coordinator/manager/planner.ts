@@ -21,6 +21,7 @@ import {
   Load,
   whereCrowded,
 } from './placement.ts'
+import { probationNotes } from './probation.ts'
 import { removalOf } from './removal.ts'
 import { resetChain } from './reset.ts'
 import { whereUnplaced } from './site-rules.ts'
@@ -92,7 +93,8 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
     planRemovals(view, state, draft)
   }
   if (isBalancing(view) && draft.proposals.length === 0) planBalance(view, state, load, draft)
-  return draft
+  const probations = [...state.probations.values()].map(({ record }) => record)
+  return { probations, demoted: probationNotes(view, state), ...draft }
 }
 
 /** Moves one member to balance the servers' load, if all chains are healthy. */

@@ -6,10 +6,14 @@ import { isInGrace, type ManagerView, type Plan, type PlannerState } from './vie
  */
 export function isAtRest(
   view: ManagerView,
-  { suspicions, backoffs, rotationBackoffs, limits }: PlannerState,
-  { proposals, waiting, refusedResets, doneOrders, endedMoves, isBalanced }: Plan,
+  { hearings, drags, backoffs, rotationBackoffs, limits }: PlannerState,
+  { proposals, waiting, demoted, refusedResets, doneOrders, endedMoves, isBalanced }: Plan,
 ): boolean {
-  const isBusy = [proposals, waiting, refusedResets, doneOrders, endedMoves].some(({ length }) => length > 0)
+  const isBusy = [proposals, waiting, demoted, refusedResets, doneOrders, endedMoves].some(
+    ({ length }) => length > 0,
+  )
   if (isBusy || isBalanced) return false
-  return !isInGrace(view, { limits }) && suspicions.size + backoffs.size + rotationBackoffs.size === 0
+  return (
+    !isInGrace(view, { limits }) && hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
+  )
 }

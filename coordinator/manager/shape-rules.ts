@@ -36,7 +36,8 @@ const isCalm = (chain: ChainCase): boolean =>
  * while all are serving, so that enough of them keep serving.
  */
 export function releaseSurplus(chain: ChainCase): Change | null {
-  if (!isCalm(chain)) return null
+  // If a member drags, it may be the one that has to go, and not the spare that has just come to replace it.
+  if (!isCalm(chain) || chain.state.drags.has(chain.config.chain)) return null
   const staying = stayingMembers(chain)
   const wanted = wantedOf(chain)
   if (staying.length <= wanted) return null

@@ -2,6 +2,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
+import type { Probation } from '../../protocol/probation.ts'
 import type { SlotRange } from '../../protocol/slots.ts'
 import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 
@@ -78,6 +79,8 @@ export interface ManagerView {
    * yet is missing. Absent: none has.
    */
   readonly health?: ReadonlyMap<ServerId, HealthReport>
+  /** The probations that are stored at the coordinators. Absent: there are none. */
+  readonly probations?: readonly Probation[]
   /** Orders to move slots, the oldest first. Absent: there are none. */
   readonly slotOrders?: readonly SlotOrder[]
 }
@@ -92,6 +95,7 @@ export type ProposalStep =
   | 'drop-failed'
   | 'drop-left'
   | 'leave'
+  | 'demote'
   | 'stay'
   | 'yield'
   | 'rotate'
@@ -134,6 +138,10 @@ export interface Plan {
   readonly waiting: readonly ChainNote[]
   /** Chains that lack members in a site, or are spread over fewer failure zones than are available. */
   readonly misplaced: readonly ChainNote[]
+  /** The running servers that are on probation, each with the evidence for its demotion. */
+  readonly demoted: readonly ChainNote[]
+  /** All probations, as the coordinators are to store them. */
+  readonly probations: readonly Probation[]
   /**
    * Chains for which the manager has refused an operator's reset order. The znodes of these orders must be
    * deleted, so that the orders are not obeyed later.
@@ -150,14 +158,34 @@ export interface Plan {
   readonly isBalanced: boolean
 }
 
-/** The earliest time at which a server may join a chain again. */
-interface Backoff {
-  readonly untilMs: Millis
-  /**
-   * Replaces `untilMs` while the chain has only one serving member. It may be earlier than `untilMs`, because
-   * such a chain urgently needs a second copy of its data, and the excluded server may be healthy after all.
-   */
-  readonly whileAloneMs: Millis
+/** The delay of a write with and without one server, in milliseconds. */
+export interface Slowdown {
+  readonly withMs: number
+  readonly withoutMs: number
+}
+
+/** How long a server has made a chain slow. */
+export interface Drag {
+  /** The part of the manager's patience that the server had used up at `atMs`, from 0 to 1. */
+  readonly share: number
+  readonly atMs: number
+  /** How fast `share` has changed since then. It is negative if the server does not drag now. */
+  readonly sharePerMs: number
+  /** Whether `share` has reached 1. This stays true until it has fallen to 0. */
+  readonly isProven: boolean
+  /** The present effect of the server, or null if it does not drag now. */
+  readonly slowdown: Slowdown | null
+}
+
+/** A probation, with the times that only this manager knows. */
+export interface TimedProbation {
+  readonly record: Probation
+  /** When the record was made, or first read. */
+  readonly sinceMs: number
+  /** Since when the probes of this incarnation have been good, or null if they are not. */
+  well: { readonly incarnation: Incarnation; readonly sinceMs: number } | null
+  /** Whether the server was seen outside the chain since its demotion. */
+  hasLeft: boolean
 }
 
 /**
@@ -178,15 +206,19 @@ export interface PlannerState {
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
   /**
-   * When the manager first saw each suspicion (a member's report that another one seems to have failed). The
-   * key is `chain/reporter/suspect`.
+   * When the manager first saw each charge against a server (see blame.ts). `isOpen` says whether the last
+   * plan has seen it too.
    */
-  readonly suspicions: Map<string, number>
-  /** When each server may join a chain again. The key is `chain/server`. */
-  readonly backoffs: Map<string, Backoff>
-  /** For each chain, the last time at which a member was seen leaving because it was suspected of failure. */
-  readonly demotions: Map<ChainId, number>
-  /** For each chain, the member that was asked to leave without a backoff (see `release`). */
+  readonly hearings: Map<string, { readonly sinceMs: number; isOpen: boolean }>
+  /** The servers that make each chain slow, or did so a moment ago. */
+  readonly drags: Map<ChainId, ReadonlyMap<ServerId, Drag>>
+  /** The last demotion of each server from each chain. The key is `chain/server`. */
+  readonly probations: Map<string, TimedProbation>
+  /** Whether the probations that earlier managers have stored were taken over. */
+  hasReadProbations: boolean
+  /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
+  readonly backoffs: Map<string, number>
+  /** For each chain, the member that was asked to leave although it is healthy (see `release`). */
   readonly releases: Map<ChainId, ServerId>
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>
@@ -204,9 +236,11 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   moveEndedMs: Number.NEGATIVE_INFINITY,
   missingSinceMs: new Map(),
   emptySinceMs: new Map(),
-  suspicions: new Map(),
+  hearings: new Map(),
+  drags: new Map(),
+  probations: new Map(),
+  hasReadProbations: false,
   backoffs: new Map(),
-  demotions: new Map(),
   releases: new Map(),
   rejoins: new Map(),
   yieldingSinceMs: new Map(),

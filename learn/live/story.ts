@@ -15,6 +15,7 @@ function firstLook({ chains, coordinators, servers, unidentified }: LiveSnapshot
   return [
     ...chains.map((chain) => plain(`${chain.chain} is ${membersText(chain)}, epoch ${chain.epoch}`)),
     ...(leader === null ? [] : [plain(`${leader.name} leads the coordinators, term ${leader.term}`)]),
+    ...demotions([], coordinators),
     ...[...servers, ...coordinators, ...unidentified]
       .filter(({ answers }) => !answers)
       .map(({ name }) => bad(`${name} does not answer`)),
@@ -26,6 +27,7 @@ function changes(before: LiveSnapshot, after: LiveSnapshot): Line[] {
     ...pairs(before.coordinators, after.coordinators).flatMap(([old, now]) => presence(old, now)),
     ...pairs(before.servers, after.servers).flatMap(([old, now]) => serverChanges(old, now)),
     ...leadership(before.coordinators, after.coordinators),
+    ...demotions(before.coordinators, after.coordinators),
     ...after.chains.flatMap((now) => {
       const old = before.chains.find(({ chain }) => chain === now.chain)
       return [...chainChanges(old, now, after.servers), ...slotChanges(old, now)]
@@ -77,6 +79,14 @@ function leadership(before: readonly LiveCoordinator[], after: readonly LiveCoor
   if (old?.name === now?.name && old?.term === now?.term) return []
   if (now === null) return [bad('no coordinator leads: membership cannot change until one is elected')]
   return [good(`${now.name} leads the coordinators now, term ${now.term}`)]
+}
+
+/** Repeats what the manager says about each new demotion, with the numbers that decided it. */
+function demotions(before: readonly LiveCoordinator[], after: readonly LiveCoordinator[]): Line[] {
+  const reasonsOf = (coordinators: readonly LiveCoordinator[]) =>
+    new Set(coordinators.flatMap(({ manager }) => manager?.demoted ?? []).map(({ reason }) => reason))
+  const told = reasonsOf(before)
+  return [...reasonsOf(after)].filter((reason) => !told.has(reason)).map((reason) => bad(reason))
 }
 
 function slotChanges(old: LiveChain | undefined, { chain, slots, moving }: LiveChain): Line[] {

@@ -25,6 +25,7 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, readonly [number, 
   OtherCluster: { catenary_other_cluster: [0, 1] },
   ChainWaits: { catenary_manager_waiting_chains: [0, 1] },
   ChainMisplaced: { catenary_manager_misplaced_chains: [0, 1] },
+  MemberDemoted: { catenary_manager_probations: [0, 1] },
   TooFewMembers: {
     'catenary_chain_serving_members{chain="c0"}': [3, 2],
     'catenary_chain_wanted_members{chain="c0"}': [3, 3],

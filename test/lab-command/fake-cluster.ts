@@ -49,6 +49,7 @@ const MANAGER = {
   cluster: null,
   waiting: [],
   misplaced: [],
+  demoted: [],
   lastChange: null,
   changes: 0,
 }

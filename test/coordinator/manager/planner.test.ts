@@ -1,11 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { checkProposal } from '../../../coordinator/manager/assertions.ts'
-import type { PlannerLimits } from '../../../coordinator/manager/limits.ts'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { isAtRest } from '../../../coordinator/manager/rest.ts'
 import { newPlannerState, type Proposal } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
+import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { C0, config, next, report, server, three, type ViewSketch, view } from './sketch.ts'
@@ -385,78 +384,6 @@ describe('leaving', () => {
   })
 })
 
-describe('suspicion', () => {
-  const chain = config(5, 'n1 n2 n3')
-  const limits: Partial<PlannerLimits> = { suspicionMs: 3_000 }
-  const accuse = (by: string, suspect: string) => report(by, 5, 'member', suspect)
-
-  test('must last, and must not be interrupted', () => {
-    const state = newPlannerState(limits)
-    const reports = [accuse('n1', 'n2')]
-    expect(next({ servers: three, chain, reports }, state)).toMatch(/^nothing/)
-    expect(next({ servers: three, chain, nowMs: 102_000 }, state)).toMatch(/^nothing/)
-    expect(next({ servers: three, chain, reports, nowMs: 103_000 }, state)).toMatch(/^nothing/)
-    expect(next({ servers: three, chain, reports, nowMs: 106_000 }, state)).toBe('leave: n1 n2- n3')
-  })
-
-  test('of two that accuse each other the successor goes', () => {
-    const state = newPlannerState(limits)
-    const reports = [accuse('n1', 'n2'), accuse('n2', 'n1')]
-    next({ servers: three, chain, reports }, state)
-    expect(next({ servers: three, chain, reports, nowMs: 104_000 }, state)).toBe('leave: n1 n2- n3')
-  })
-
-  test('never below two that serve, and at most one in 30 s (trap 16)', () => {
-    const state = newPlannerState(limits)
-    const pair = config(5, 'n1 n2')
-    next({ servers: three.slice(0, 2), chain: pair, reports: [accuse('n1', 'n2')] }, state)
-    expect(
-      next({ servers: three.slice(0, 2), chain: pair, reports: [accuse('n1', 'n2')], nowMs: 104_000 }, state),
-    ).toMatch(/too few would serve/)
-
-    const servers = [...three, server('n4')]
-    const four = config(5, 'n1 n2 n3 n4')
-    next({ servers, factor: 4, chain: config(4, 'n1 n2 n3 n4-'), nowMs: 100_000 }, state)
-    next({ servers, factor: 4, chain: four, reports: [accuse('n1', 'n2')], nowMs: 100_500 }, state)
-    expect(
-      next({ servers, factor: 4, chain: four, reports: [accuse('n1', 'n2')], nowMs: 110_000 }, state),
-    ).toMatch(/a moment ago/)
-    expect(next({ servers, chain: four, reports: [accuse('n1', 'n2')], nowMs: 130_001 }, state)).toBe(
-      'leave: n1 n2- n3 n4',
-    )
-  })
-
-  test('whom suspicion has demoted comes back soon where one member is left alone', () => {
-    const state = newPlannerState({ ...limits, rejoinBackoffMs: 5_000, demotedBackoffMs: 60_000 })
-    next({ servers: three, chain: config(5, 'n1 n2 n3-'), nowMs: 100_000 }, state)
-    const pair = { servers: three, chain: config(6, 'n1 n2') }
-    expect(next({ ...pair, nowMs: 106_000 }, state)).toMatch(/^nothing/)
-    const alone = { servers: three.filter((one) => one.server !== 'n2'), chain: config(7, 'n1') }
-    expect(next({ ...alone, nowMs: 104_000 }, state)).toMatch(/^nothing/)
-    expect(next({ ...alone, nowMs: 106_000 }, state)).toBe('join: n1 +n3')
-    expect(next({ ...pair, nowMs: 161_000 }, state)).toBe('join: n1 n2 +n3')
-  })
-
-  test('who was suspected because it was dead comes back as soon as it has restarted', () => {
-    const state = newPlannerState({ ...limits, rejoinBackoffMs: 5_000, demotedBackoffMs: 60_000 })
-    const demoted = config(5, 'n1 n2 n3-')
-    next({ servers: three, chain: demoted, nowMs: 100_000 }, state)
-    next({ servers: three.slice(0, 2), chain: demoted, nowMs: 102_000 }, state)
-    const pair = { servers: three, chain: config(6, 'n1 n2') }
-    expect(next({ ...pair, nowMs: 106_000 }, state)).toMatch(/^nothing/)
-    expect(next({ ...pair, nowMs: 108_000 }, state)).toBe('join: n1 n2 +n3')
-  })
-
-  test('a newcomer that holds the chain up goes, even if only one is left', () => {
-    const state = newPlannerState(limits)
-    const pair = config(5, 'n1 n2*')
-    next({ servers: three, chain: pair, reports: [accuse('n1', 'n2')] }, state)
-    expect(next({ servers: three, chain: pair, reports: [accuse('n1', 'n2')], nowMs: 104_000 }, state)).toBe(
-      'leave: n1 n2*-',
-    )
-  })
-})
-
 describe('the operator’s reset', () => {
   const chain = config(4, 'n1 n2')
   const reset = { server: asServerId('n3'), incarnation: null }
@@ -523,7 +450,7 @@ describe('at rest: only a change of the tree can change the next plan', () => {
   test('not where somebody is suspected, waits to join again, or is waited for', () => {
     expect(rests({ ...whole, reports: [report('n1', 4, 'serving', 'n2')] })).toBe(false)
     const state = newPlannerState()
-    state.backoffs.set('c0/n4', { untilMs: asMillis(100_001), whileAloneMs: asMillis(100_001) })
+    state.backoffs.set('c0/n4', 100_001)
     expect(rests(whole, state)).toBe(false)
     expect(rests({ servers: [server('n1')] })).toBe(false)
     expect(rests({ ...whole, servers: [...three.slice(1)] })).toBe(false)

@@ -20,6 +20,8 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
   const where = `${after.chain}@${after.epoch} ${step}: ${proposal.reason} at ${world.nowMs}`
   const serving = servingMembers(after)
   expect(serving.length, `ServingNeverEmpty: ${where}`).toBeGreaterThan(0)
+  if (step === 'demote')
+    expect(serving.filter((m) => !m.leaving).length, `TwoServeOn: ${where}`).toBeGreaterThanOrEqual(2)
   const newcomers = after.members.filter((m) => !m.serving).length + (after.joining ? 1 : 0)
   expect(newcomers, `one newcomer at a time: ${where}`).toBeLessThanOrEqual(1)
   const ids = [...after.members.map((m) => m.server), ...(after.joining ? [after.joining.server] : [])]
@@ -152,7 +154,8 @@ function randomEvent(world: World, wiped: Set<string>, faults: (fault: string) =
     const newcomer = world.chains.get(chainId)?.config?.members.find((m) => !m.serving)
     const ill = newcomer && rng > 960 ? world.server(newcomer.server)?.replicas.get(chainId) : replica
     if (ill) ill.failed = true
-  } else if (rng < 985 && faults('suspect')) {
+  } else if (rng < 982 && faults('health')) world.reportHealth(server)
+  else if (rng < 985 && faults('suspect')) {
     const suspect = world.pick(world.servers)
     if (suspect) world.report(server, chainId, 'member', suspect.id)
   } else if (rng < 990 && faults('failover')) world.failover(world.draw(2))
@@ -194,6 +197,8 @@ function runSeed(seed: number, totals: Record<string, number>): void {
       'draining',
       'fail',
       'suspect',
+      'health',
+      'slow',
       'failover',
       'power-cut',
       'reset',
@@ -215,6 +220,8 @@ function runSeed(seed: number, totals: Record<string, number>): void {
   }
   for (const server of world.servers) world.register(server)
   for (let step = 0; step < STEPS; step++) {
+    const slow = step === 50 && !off.has('slow') && world.pick(world.servers)
+    if (slow) world.reportHealth(slow, true)
     randomEvent(world, wiped, (fault) => !off.has(fault))
     if (hasSites && siteRng.chance(0.005)) drawPlacement(world, siteRng)
     checkData(world, wiped)
@@ -237,7 +244,7 @@ function runSeed(seed: number, totals: Record<string, number>): void {
 }
 
 describe('the planner in a hostile world', () => {
-  test('ServingNeverEmpty, HandoffBeforeServing, order, epochs, leases; then every chain becomes whole, with its sites in order', () => {
+  test('ServingNeverEmpty, TwoServeOn, HandoffBeforeServing, order, epochs, leases; then every chain becomes whole, with its sites in order', () => {
     const totals: Record<string, number> = {}
     for (let seed = 1; seed <= SEEDS; seed++) {
       try {
@@ -257,6 +264,7 @@ describe('the planner in a hostile world', () => {
       'drop-left',
       'yield',
       'leave',
+      'demote',
       'return',
     ]
     for (const step of [

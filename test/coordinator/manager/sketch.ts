@@ -2,12 +2,15 @@
  * Short notations for tests of the chain manager's planner: for the cluster state that it gets, and for the
  * configuration that it proposes.
  */
+
 import { expect } from 'vitest'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { type ChainView, type ManagerView, newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
+import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
+import type { Probation } from '../../../protocol/probation.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 
 export const C0 = asChainId('c0')
@@ -96,7 +99,38 @@ export function report(
   }
 }
 
+type LinkSketch = LinkHealth['state'] | Partial<LinkHealth>
+
+/** Builds a health report. Everything that is not given is healthy. */
+export function health(
+  id: string,
+  links: Record<string, LinkSketch> = {},
+  own: Partial<HealthReport> = {},
+): HealthReport {
+  const incarnation = asIncarnation(1)
+  const linkOf = (link: LinkSketch): LinkHealth => ({
+    incarnation,
+    state: 'answers',
+    roundTripMs: 1,
+    shortestMs: 1,
+    ...(typeof link === 'string' ? { state: link } : link),
+  })
+  return {
+    server: asServerId(id),
+    incarnation,
+    syncMs: 1,
+    isDiskHung: false,
+    lagMs: 0,
+    isBusy: false,
+    links: Object.fromEntries(Object.entries(links).map(([other, link]) => [other, linkOf(link)])),
+    ...own,
+  }
+}
+
 export interface ViewSketch {
+  readonly health?: readonly HealthReport[]
+  readonly probations?: readonly Probation[]
+  readonly demoteSlow?: boolean
   readonly nowMs?: number
   readonly electedAtMs?: number
   readonly servers: readonly ServerRegistration[]
@@ -122,7 +156,10 @@ export const view = (sketch: ViewSketch): ManagerView => ({
     durability: 'sync',
     replication: 'craq',
     sessionTimeoutMs: 6_000,
+    demoteSlow: sketch.demoteSlow ?? true,
   },
+  health: new Map(sketch.health?.map((one) => [one.server, one])),
+  probations: sketch.probations ?? [],
   servers: new Map(sketch.servers.map((one) => [one.server, one])),
   chains: sketch.chain
     ? new Map([
@@ -163,4 +200,17 @@ export function next(sketch: ViewSketch, state = newPlannerState()): string {
   return `${proposal.step}: ${show(proposal.config)}`
 }
 
+/**
+ * Plans every 50 ms from an unchanged view, for 12 s at most.
+ * @returns the first decision with its time, such as `500 ms, leave: n1 n2- n3`, or else the last refusal.
+ */
+export function first(sketch: ViewSketch, state = newPlannerState()): string {
+  for (let ms = 0; ; ms += 50) {
+    const decision = next({ ...sketch, nowMs: (sketch.nowMs ?? 100_000) + ms }, state)
+    if (!decision.startsWith('nothing')) return `${ms} ms, ${decision}`
+    if (ms === 12_000) return decision
+  }
+}
+
 export const three = [server('n1'), server('n2'), server('n3')]
+export const four = [...three, server('n4')]

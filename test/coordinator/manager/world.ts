@@ -9,6 +9,7 @@ import {
 } from '../../../coordinator/manager/view.ts'
 import { type ChainConfig, isUnused } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
+import type { HealthReport } from '../../../protocol/health.ts'
 import {
   asIncarnation,
   asMillis,
@@ -112,6 +113,8 @@ export class World {
   placement: Placement = []
   /** The size of each chain in bytes, as every server reports it. */
   bytes: Record<string, number> = {}
+  /** The health reports. One that is about an earlier incarnation is hidden from the managers. */
+  readonly health = new Map<ServerId, HealthReport>()
   readonly managers: Manager[]
   readonly counts: Record<string, number> = {}
   nowMs = 0
@@ -241,6 +244,30 @@ export class World {
       ?.reports.set(server.id, { server: server.id, incarnation, epoch, state, suspects })
   }
 
+  /** Lets a server publish a random health report. It need not be true, nor agree with any other. */
+  reportHealth(server: Server, isOnlySlow = false): void {
+    const states = ['silent', 'refuses', 'answers', 'answers', 'answers', 'answers', 'answers'] as const
+    const isAccusing = !isOnlySlow && this.draw(2) === 0
+    const links = this.servers
+      .filter((other) => other !== server)
+      .map(({ id, incarnation }) => {
+        const state = (isAccusing && this.pick(states)) || 'answers'
+        return [
+          id,
+          { incarnation: asIncarnation(incarnation), state, roundTripMs: 1, shortestMs: 1 },
+        ] as const
+      })
+    this.health.set(server.id, {
+      server: server.id,
+      incarnation: asIncarnation(server.incarnation),
+      syncMs: isOnlySlow || this.draw(3) === 0 ? 300 : 1,
+      isDiskHung: !isOnlySlow && this.draw(10) === 0,
+      lagMs: 0,
+      isBusy: false,
+      links: Object.fromEntries(links),
+    })
+  }
+
   /**
    * Returns the number of writes on a replica's disk. Returns undefined unless the replica is running,
    * answers requests, and is in the epoch of `config`.
@@ -282,7 +309,7 @@ export class World {
 
   #newManager(): Manager {
     return {
-      state: newPlannerState({ gatherMs: 2_000 }),
+      state: newPlannerState({ gatherMs: 2_000, probationMaxMs: 20_000 }),
       electedAtMs: this.nowMs,
       stage: 0,
       proposals: [],
@@ -323,7 +350,11 @@ export class World {
       manager.view = { ...view, servers: this.#registrations(), silent: this.#silent() }
     else if (manager.stage === 2) {
       const orders = { heads: new Map(this.heads), balance: this.balance }
-      manager.view = { ...view, orders, chains: this.#chainViews(view.chains), drains: new Map(this.drains) }
+      const health = new Map(
+        [...this.health].filter(([id, { incarnation }]) => view.servers.get(id)?.incarnation === incarnation),
+      )
+      const chains = this.#chainViews(view.chains)
+      manager.view = { ...view, orders, health, chains, drains: new Map(this.drains) }
     } else if (manager.stage === 3) {
       const times = { nowMs: asMillis(this.nowMs), electedAtMs: asMillis(manager.electedAtMs) }
       const seen = { ...view, ...times }
@@ -432,6 +463,7 @@ export class World {
 
   /** Ends all faults, and then runs rounds in which every part works correctly. */
   heal(): void {
+    this.health.clear()
     this.drains.clear()
     this.heads.clear()
     this.balance = false
@@ -466,7 +498,7 @@ export class World {
  * stays the same, the planner must plan nothing, no matter how much time passes.
  */
 function checkRest(view: ManagerView, state: PlannerState): void {
-  const memory = { ...state, suspicions: new Map(), backoffs: new Map(), demotions: new Map(state.demotions) }
+  const memory = { ...state, hearings: new Map(), backoffs: new Map(), probations: new Map(state.probations) }
   const later = plan({ ...view, nowMs: asMillis(view.nowMs + LONG_MS) }, memory)
   if (later.proposals.length + later.waiting.length + later.refusedResets.length > 0)
     throw new Error(`at rest, and later there is something to do: ${JSON.stringify(later)}`)

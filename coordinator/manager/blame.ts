@@ -1,0 +1,159 @@
+/**
+ * Decides which member must leave a chain that commits nothing (docs/architecture/health.md). Two things make
+ * that hard. Reports arrive one by one, and the last report of a frozen server still says that all is well.
+ * So one accusation can mean that the accused is frozen, or that the accuser is cut off:
+ * 1. The head n1 loses its links. Its report arrives first, and accuses n2.
+ * 2. A moment later it also accuses n3, and both accuse n1. Only n1 must leave.
+ *
+ * Therefore the manager acts at once only if no further report could change the result. Otherwise it first
+ * gives the others a hearing: some time in which their reports can arrive.
+ */
+import type { Joiner, Member } from '../../protocol/chain-config.ts'
+import type { ServerId } from '../../protocol/ids.ts'
+import type { Cause } from '../../protocol/probation.ts'
+import type { ChainCase } from './chain-case.ts'
+import { accuses, activeMembers, healthOf, isCut, isHung, linkOf } from './evidence.ts'
+import { compareKeys, isLive, type ManagerView, validReport } from './view.ts'
+
+/** The evidence against one server. */
+export interface Charge<Who extends Joiner = Member> {
+  readonly who: Who
+  /** The reason for a probation, or null if the server may rejoin at once. */
+  readonly cause: Cause | null
+  /** The evidence in words. It continues a sentence that begins with the server's id. */
+  readonly why: string
+  /** How long the charge must have stood before the manager acts on it, in milliseconds. */
+  readonly waitMs: number
+}
+
+/**
+ * Returns the charge against the member that is most to blame, or null. A member is charged only if another
+ * one can carry the chain, so the last member stays, and so do members whose disks all hang.
+ */
+export function worstCharge(chain: ChainCase): Charge | null {
+  const { view, config, state } = chain
+  const members = activeMembers(view, config)
+  const carriers = members.filter((one) => one.serving && !isHung(view, one) && !refuser(view, members, one))
+  const living = members.filter((one) => one.serving && !refuser(view, members, one))
+  const hasOther = (servers: readonly Member[], member: Member) => servers.some((other) => other !== member)
+  for (const member of members) {
+    const by = refuser(view, members, member)
+    if (by && hasOther(living, member)) return deadCharge(member, by)
+  }
+  const replaceable = members.filter((member) => hasOther(carriers, member))
+  const hung = replaceable.find((member) => isHung(view, member))
+  if (hung) return hungCharge(chain, hung)
+  if (members.some((one) => members.some((other) => isCut(view, one, other))))
+    return silenceCharge(chain, members, replaceable)
+  if (members.some((member) => isHung(view, member))) return null
+  // No report on health explains a stall, so the servers answer probes and only this chain's link is stuck.
+  for (const who of [...replaceable].reverse()) {
+    const by = members.find((other) => other !== who && suspectOf(chain, other) === who.server)
+    const why = `sends nothing to ${by?.server}, although it answers probes`
+    if (by) return { who, cause: 'unreachable', why, waitMs: state.limits.longHearingMs }
+  }
+  return null
+}
+
+/**
+ * Returns the charge against a joiner, or null. No write waits for a joiner, so there is no hurry, and the
+ * joiner never makes a member leave.
+ */
+export function joinerCharge(chain: ChainCase): Charge<Joiner> | null {
+  const { view, config, state } = chain
+  const { joining: who } = config
+  if (who === null || !isLive(view, who)) return null
+  const members = activeMembers(view, config)
+  const by = refuser(view, members, who)
+  if (by) return deadCharge(who, by)
+  if (isHung(view, who)) return hungCharge(chain, who)
+  const cut = members.filter((member) => isCut(view, member, who))
+  const { hearingMs, longHearingMs } = state.limits
+  if (cut.length > 0)
+    return { who, cause: 'unreachable', why: `is cut off from ${names(cut)}`, waitMs: hearingMs }
+  const stuck = members.find(
+    (member) => suspectOf(chain, member) === who.server || suspectOf(chain, who) === member.server,
+  )
+  if (!stuck) return null
+  return { who, cause: 'unreachable', why: `has a stuck link to ${stuck.server}`, waitMs: longHearingMs }
+}
+
+/**
+ * Returns a member that has found the server's process gone. Two servers that refuse each other are both
+ * alive, with a firewall between them.
+ */
+function refuser(view: ManagerView, members: readonly Member[], { server }: Joiner): Member | undefined {
+  const refuses = (from: ServerId, to: ServerId) => linkOf(view, from, to)?.state === 'refuses'
+  return members.find((other) => refuses(other.server, server) && !refuses(server, other.server))
+}
+
+const deadCharge = <Who extends Joiner>(who: Who, by: Member): Charge<Who> => ({
+  who,
+  cause: null,
+  why: `is gone: it refuses connections from ${by.server}`,
+  waitMs: 0,
+})
+
+/** The hearing lets the other members report, in case their disks hang too. */
+const hungCharge = <Who extends Joiner>({ view, state }: ChainCase, who: Who): Charge<Who> => ({
+  who,
+  cause: 'hung',
+  why: `has a hung disk (a sync has run for ${Math.round(healthOf(view, who.server)?.syncMs ?? 0)} ms)`,
+  waitMs: state.limits.hearingMs,
+})
+
+/**
+ * Charges the member that most other members cannot reach. On a tie, it is the one that is cut off from more
+ * servers, spares included, and then the successor. A frozen member accuses nobody, so its accusers are safe.
+ */
+function silenceCharge(
+  chain: ChainCase,
+  members: readonly Member[],
+  replaceable: readonly Member[],
+): Charge | null {
+  const { view } = chain
+  const [worst] = replaceable
+    .map((who, position) => {
+      const accusers = members.filter((other) => accuses(view, other.server, who.server))
+      const cut = [...view.servers.values()].filter((other) => isCut(view, other, who))
+      const rank = [accusers.length, cut.length, position]
+      return { who, accusers, cut, rank }
+    })
+    .filter(({ accusers }) => accusers.length > 0)
+    .sort((a, b) => compareKeys(b.rank, a.rank))
+  if (worst === undefined) return null
+  const { who, accusers, cut } = worst
+  const why = `is cut off from ${names(cut)}`
+  const waitMs = hearingFor(chain, members, who, accusers)
+  return { who, cause: 'unreachable', why, waitMs }
+}
+
+/** Returns how long the manager waits for further reports before it acts on the silence of `who`. */
+function hearingFor(
+  { view, state }: ChainCase,
+  members: readonly Member[],
+  who: Member,
+  accusers: readonly Member[],
+): number {
+  const { hearingMs, longHearingMs } = state.limits
+  const [accuser] = accusers
+  if (accuser === undefined || accusers.length > 1)
+    return accusers.length === members.length - 1 ? 0 : hearingMs
+  const thirds = [...view.servers.values()].filter(
+    (third) => third.server !== who.server && third.server !== accuser.server,
+  )
+  const isConfirmed = thirds.some((third) => isCut(view, third, who) && !isCut(view, third, accuser))
+  if (members.length > 2) {
+    // An accuser that reaches no member may itself be the one that is cut off.
+    const isAlone = members.every((other) => other === accuser || isCut(view, accuser, other))
+    return isAlone && !isConfirmed ? longHearingMs : hearingMs
+  }
+  if (isConfirmed || (thirds.length === 0 && who === members.at(-1))) return 0
+  // Both members are alive, and only a spare can tell which is cut off. Spares are probed less often.
+  return thirds.length > 0 && accuses(view, who.server, accuser.server) ? longHearingMs : hearingMs
+}
+
+/** Returns the neighbour from which a replica has received nothing for some seconds. */
+const suspectOf = ({ reports, config }: ChainCase, who: Joiner) => validReport(reports, config, who)?.suspects
+
+const names = (servers: readonly Joiner[]) => servers.map(({ server }) => server).join(' and ')

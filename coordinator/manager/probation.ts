@@ -1,0 +1,129 @@
+/**
+ * Keeps a demoted server out of its chain until it has proved to be well (docs/architecture/health.md). The
+ * records are stored at the coordinators. The clocks are not: a new manager starts them again, so a change of
+ * the manager can only make a probation longer.
+ */
+import type { ChainConfig, Joiner } from '../../protocol/chain-config.ts'
+import type { ChainId, ServerId } from '../../protocol/ids.ts'
+import type { Cause, Probation } from '../../protocol/probation.ts'
+import { demotesSlow, wouldDrag } from './drag.ts'
+import { activeMembers, isCut, isHung, isStalled } from './evidence.ts'
+import type { ChainNote, ManagerView, PlannerState, TimedProbation } from './view.ts'
+
+/** Slowness never leaves a chain with fewer serving members than this. */
+export const SERVING_MIN = 2
+
+const keyOf = (chain: ChainId, server: ServerId) => `${chain}/${server}`
+
+/** Begins a server's probation, which is twice as long as its last one. */
+export function beginProbation(
+  view: ManagerView,
+  { probations, limits }: PlannerState,
+  demotion: Pick<Probation, 'chain' | 'server' | 'cause' | 'why'>,
+): void {
+  const key = keyOf(demotion.chain, demotion.server)
+  const last = probations.get(key)?.record
+  // If the last probation still runs, this is the same demotion again, because its write has failed.
+  const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)
+  const firstMs = demotion.cause === 'slow' ? limits.slowProbationMs : limits.probationMs
+  const lengthMs = Math.min(limits.probationMaxMs, Math.max(firstMs, doubledMs))
+  probations.set(key, timed(view, { ...demotion, lengthMs, isOver: false }))
+}
+
+const timed = ({ nowMs }: ManagerView, record: Probation): TimedProbation => ({
+  record,
+  sinceMs: nowMs,
+  well: null,
+  hasLeft: false,
+})
+
+/** Takes over the stored probations in the first plan, ends those that are served, and forgets old ones. */
+export function observeProbations(view: ManagerView, state: PlannerState): void {
+  const { probations, limits } = state
+  if (!state.hasReadProbations)
+    for (const record of view.probations ?? [])
+      probations.set(keyOf(record.chain, record.server), timed(view, record))
+  state.hasReadProbations = true
+  for (const [key, probation] of probations) {
+    const { record, sinceMs } = probation
+    const config = view.chains.get(record.chain)?.config
+    const server = view.servers.get(record.server)
+    if (record.isOver || !server || !config || config.removed) {
+      probation.well = null
+      if (view.nowMs - sinceMs >= limits.probationForgottenMs + (record.isOver ? 0 : record.lengthMs))
+        probations.delete(key)
+      continue
+    }
+    const hasRejoined = activeMembers(view, config).some((member) => member.server === record.server)
+    if (isServed(view, state, config, probation, server) || (hasRejoined && probation.hasLeft))
+      probations.set(key, timed(view, { ...record, isOver: true }))
+    else if (!hasRejoined) probation.hasLeft = true
+  }
+}
+
+/** Whether the time of a probation has passed, and the probes have been good for the last part of it. */
+function isServed(
+  view: ManagerView,
+  state: PlannerState,
+  config: ChainConfig,
+  probation: TimedProbation,
+  server: Joiner,
+): boolean {
+  const { record, sinceMs } = probation
+  const { probationMs, goodProbesMaxMs } = state.limits
+  const { incarnation } = server
+  const flaw = flawOf(view, state, config, server)
+  const isWell = flaw === null || (flaw === 'slow' && record.cause !== 'slow')
+  if (!isWell) probation.well = null
+  else if (probation.well?.incarnation !== incarnation) probation.well = { incarnation, sinceMs: view.nowMs }
+  const goodMs = Math.min(goodProbesMaxMs, Math.max(probationMs, record.lengthMs / 4))
+  const hasGoodProbes = probation.well !== null && view.nowMs - probation.well.sinceMs >= goodMs
+  return hasGoodProbes && view.nowMs - sinceMs >= record.lengthMs
+}
+
+/** Returns what the probes now show against a server as a member of the chain, or null if they are good. */
+function flawOf(
+  view: ManagerView,
+  { limits }: PlannerState,
+  config: ChainConfig,
+  server: Joiner,
+): Cause | null {
+  const members = activeMembers(view, config).filter((member) => member.server !== server.server)
+  if (isHung(view, server)) return 'hung'
+  if (members.some((member) => isCut(view, member, server))) return 'unreachable'
+  return wouldDrag(view, limits, members, server) ? 'slow' : null
+}
+
+/**
+ * Returns why a server must not join a chain, or null if it may. A chain that commits nothing ignores
+ * probations. A chain with one serving member ignores slowness, because a slow second copy is better than
+ * none.
+ */
+export function whyUnfit(
+  view: ManagerView,
+  state: PlannerState,
+  config: ChainConfig,
+  server: Joiner,
+): Cause | 'on probation' | null {
+  const serving = activeMembers(view, config).filter((member) => member.serving)
+  const takesSlow = serving.length < SERVING_MIN || !demotesSlow(view)
+  const flaw = flawOf(view, state, config, server)
+  if (flaw === 'hung' || flaw === 'unreachable') return flaw
+  if (isStalled(view, config)) return null
+  const probation = runningProbation(state, config.chain, server.server)
+  if (probation !== null && !(probation.cause === 'slow' && takesSlow)) return 'on probation'
+  return takesSlow ? null : flaw
+}
+
+function runningProbation({ probations }: PlannerState, chain: ChainId, server: ServerId) {
+  const record = probations.get(keyOf(chain, server))?.record
+  return record === undefined || record.isOver ? null : record
+}
+
+/** Tells operators which of the running servers are on probation, and why. */
+export const probationNotes = (view: ManagerView, { probations }: PlannerState): ChainNote[] =>
+  [...probations.values()].flatMap(({ record: { chain, server, why, lengthMs, isOver } }) => {
+    if (isOver || !view.servers.has(server) || view.chains.get(chain)?.config?.removed) return []
+    const reason = `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, once its probes are good`
+    return [{ chain, reason }]
+  })

@@ -1,0 +1,29 @@
+import * as v from 'valibot'
+import type { ChainId, ServerId } from './ids.ts'
+import { chainId, count, type Schema, serverId } from './json.ts'
+
+/** The reasons for which the manager takes a running server out of a chain. */
+export const CAUSES = ['slow', 'hung', 'unreachable'] as const
+export type Cause = (typeof CAUSES)[number]
+
+/** A server's last demotion from one chain. The manager stores these in the znode `/catenary/probations`. */
+export interface Probation {
+  readonly chain: ChainId
+  readonly server: ServerId
+  readonly cause: Cause
+  /** The evidence in words, with its numbers. It continues a sentence that begins with the server's id. */
+  readonly why: string
+  /** The server stays out of the chain for at least this long, in milliseconds. */
+  readonly lengthMs: number
+  /** Whether the probation has ended. The record is kept for a while, so that the next one is longer. */
+  readonly isOver: boolean
+}
+
+export const probationSchema: Schema<Probation> = v.object({
+  chain: chainId,
+  server: serverId,
+  cause: v.picklist(CAUSES),
+  why: v.string(),
+  lengthMs: count,
+  isOver: v.boolean(),
+})

@@ -1,0 +1,156 @@
+import { describe, expect, test } from 'vitest'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { asIncarnation } from '../../../protocol/ids.ts'
+import { config, first, four, health, next, report, three } from './sketch.ts'
+
+const IDS = ['n1', 'n2', 'n3']
+const chain = config(5, 'n1 n2 n3')
+const pair = config(5, 'n1 n2')
+const marked = (id: string) => `leave: ${IDS.map((one) => (one === id ? `${id}-` : one)).join(' ')}`
+const hung = (id: string) => health(id, {}, { isDiskHung: true, syncMs: 2_000 })
+
+describe.each(IDS)('%s of three', (id) => {
+  const others = IDS.filter((other) => other !== id)
+  const accusations = others.map((other) => health(other, { [id]: 'silent' }))
+
+  test('leaves at the first report that it is dead, even just after an election', () => {
+    const reports = others.slice(0, 1).map((other) => health(other, { [id]: 'refuses' }))
+    expect(next({ servers: three, chain, health: reports, electedAtMs: 100_000 })).toBe(marked(id))
+  })
+
+  test('leaves as soon as both others find it silent, although its last report says that all is well', () => {
+    expect(next({ servers: three, chain, health: [health(id), ...accusations] })).toBe(marked(id))
+  })
+
+  test('leaves alone if it is cut off, in whatever order the reports arrive', () => {
+    const [a = '', b = ''] = others
+    const events = [
+      health(id, { [a]: 'silent' }),
+      health(id, { [a]: 'silent', [b]: 'silent' }),
+      ...accusations,
+    ]
+    for (const order of ['0123', '0213', '0231', '2013', '3012', '123', '132', '213', '312', '32']) {
+      const state = newPlannerState()
+      const decisions = [...order].map((_, i) => {
+        const arrived = [...order.slice(0, i + 1)].flatMap((k) => events[Number(k)] ?? [])
+        return next({ servers: three, chain, health: arrived, nowMs: 100_000 + 150 * i }, state)
+      })
+      expect(decisions.find((one) => !one.startsWith('nothing'))).toBe(marked(id))
+    }
+  })
+
+  test('leaves if its disk hangs', () => {
+    expect(first({ servers: three, chain, health: [hung(id)] })).toBe(`500 ms, ${marked(id)}`)
+  })
+})
+
+describe('a cut between two members', () => {
+  const cut = (a: string, b: string) => [health(a, { [b]: 'silent' }), health(b, { [a]: 'silent' })]
+
+  test.each([
+    ['n1', 'n2'],
+    ['n2', 'n3'],
+    ['n1', 'n3'],
+  ])('of %s and %s the successor leaves, if the third reaches both', (a, b) => {
+    expect(first({ servers: three, chain, health: cut(a, b) })).toBe(`500 ms, ${marked(b)}`)
+  })
+
+  test('a member that cannot report leaves, and not the one that accuses it', () => {
+    expect(first({ servers: three, chain, health: [health('n2', { n1: 'silent' })] })).toBe(
+      `500 ms, ${marked('n1')}`,
+    )
+  })
+
+  test('a chain of two goes down to its head', () => {
+    const servers = three.slice(0, 2)
+    expect(first({ servers, chain: pair, health: cut('n1', 'n2') })).toBe('0 ms, leave: n1 n2-')
+    expect(first({ servers, chain: pair, health: cut('n1', 'n2').slice(1) })).toBe('500 ms, leave: n1- n2')
+  })
+
+  test('in a chain of two, a spare decides', () => {
+    const sketch = { servers: three, chain: pair, factor: 2 }
+    expect(first({ ...sketch, health: cut('n1', 'n2') })).toBe('3000 ms, leave: n1 n2-')
+    const witness = health('n3', { n1: 'silent' })
+    expect(first({ ...sketch, health: [...cut('n1', 'n2'), witness] })).toBe('0 ms, leave: n1- n2')
+  })
+
+  test('a firewall that refuses connections is a cut, and no death', () => {
+    const reports = [
+      health('n1', { n2: 'refuses', n3: 'refuses' }),
+      health('n2', { n1: 'refuses' }),
+      health('n3', { n1: 'refuses' }),
+    ]
+    expect(next({ servers: three, chain, health: reports })).toBe(marked('n1'))
+  })
+
+  test('an accusation that is withdrawn starts a new hearing', () => {
+    const state = newPlannerState()
+    const sketch = { servers: three, chain, health: cut('n1', 'n2') }
+    next(sketch, state)
+    next({ servers: three, chain, nowMs: 100_400 }, state)
+    expect(first({ ...sketch, nowMs: 100_450 }, state)).toMatch(/^500 ms/)
+  })
+
+  test('a link of one chain is stuck, although the probes are answered', () => {
+    const reports = [report('n1', 5, 'member', 'n2'), report('n2', 5, 'member', 'n1')]
+    expect(first({ servers: three, chain, reports })).toBe(`3000 ms, ${marked('n2')}`)
+  })
+})
+
+describe('ServingNeverEmpty', () => {
+  test('two dead members leave one after the other, without a wait', () => {
+    const reports = [health('n2', { n1: 'refuses', n3: 'refuses' })]
+    expect(next({ servers: three, chain, health: reports })).toBe('leave: n1- n2 n3')
+    expect(next({ servers: three, chain: config(6, 'n1- n2 n3'), health: reports })).toBe('leave: n1- n2 n3-')
+  })
+
+  test('a member that accuses all others is believed only after a long hearing', () => {
+    const reports = [health('n1', { n2: 'silent', n3: 'silent' })]
+    expect(first({ servers: three, chain, health: reports })).toBe('3000 ms, leave: n1 n2 n3-')
+  })
+
+  test('the last serving member stays, whatever is said about it', () => {
+    const sketch = { servers: three.slice(0, 2), chain: config(5, 'n1 n2*') }
+    expect(first({ ...sketch, health: [health('n2', { n1: 'refuses' })] })).toMatch(/^nothing/)
+    expect(first({ ...sketch, health: [hung('n1')] })).toMatch(/n1 has a hung disk, but no other member/)
+  })
+
+  test('if all disks hang, all members stay', () => {
+    expect(first({ servers: three, chain, health: IDS.map(hung) })).toMatch(/^nothing/)
+  })
+})
+
+describe('evidence that does not count', () => {
+  test('against an earlier incarnation', () => {
+    const old = { n3: { state: 'refuses', incarnation: asIncarnation(0) } } as const
+    expect(first({ servers: three, chain, health: [health('n1', old)] })).toMatch(/^nothing/)
+  })
+
+  test('of a spare alone', () => {
+    const reports = [health('n4', { n1: 'refuses', n2: 'silent' })]
+    expect(first({ servers: four, chain, health: reports })).toMatch(/^nothing/)
+  })
+})
+
+describe('joiners, newcomers and spares', () => {
+  test('a joiner that is cut off from a member goes, whoever accuses', () => {
+    const sketch = { servers: three, chain: config(5, 'n1 n2', 'n3') }
+    expect(first({ ...sketch, health: [health('n3', { n2: 'silent' })] })).toBe('500 ms, cancel-join: n1 n2')
+    expect(first({ ...sketch, health: [health('n2', { n3: 'refuses' })] })).toBe('0 ms, cancel-join: n1 n2')
+  })
+
+  test('a newcomer that holds the chain up goes, even if only one member is left', () => {
+    const reports = [health('n1', { n2: 'silent' }), health('n2', { n1: 'silent' })]
+    const sketch = { servers: three.slice(0, 2), chain: config(5, 'n1 n2*'), health: reports }
+    expect(next(sketch)).toBe('leave: n1 n2*-')
+  })
+
+  test.each([
+    ['is unreachable', health('n3', { n1: 'silent' })],
+    ['has a hung disk', hung('n3')],
+    ['is slow', health('n3', {}, { syncMs: 200 })],
+  ])('a spare that %s is not chosen', (why, ill) => {
+    expect(next({ servers: four, chain: pair, health: [ill] })).toBe('join: n1 n2 +n4')
+    expect(next({ servers: three, chain: pair, health: [ill] })).toContain(`n3 ${why}`)
+  })
+})

@@ -1,0 +1,164 @@
+import { describe, expect, test } from 'vitest'
+import { checkProposal } from '../../../coordinator/manager/assertions.ts'
+import { plan } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import { C0, config, first, four, health, next, server, three, view } from './sketch.ts'
+
+const chain = config(5, 'n1 n2 n3')
+const slowDisk = (id: string, syncMs = 300) => health(id, {}, { syncMs })
+
+describe('a slow member', () => {
+  test.each([
+    [45, /^nothing/],
+    [51, /^80[05]0 ms, demote: n1 n2- n3/],
+    [101, /^40[05]0 ms, demote/],
+    [5_000, /^20[05]0 ms, demote/],
+  ])('goes the sooner, the worse it is: syncs of %i ms', (syncMs, expected) => {
+    const reports = [health('n1'), slowDisk('n2', syncMs), health('n3')]
+    expect(first({ servers: three, chain, health: reports })).toMatch(expected)
+  })
+
+  test('stays if an operator has turned demotions off', () => {
+    expect(first({ servers: three, chain, health: [slowDisk('n2')], demoteSlow: false })).toMatch(/^nothing/)
+  })
+
+  test('is not excused by its load, if its disk is slow', () => {
+    const busy = health('n1', { n2: { roundTripMs: 10 } }, { syncMs: 210, isBusy: true })
+    expect(first({ servers: three, chain, health: [busy] })).toMatch(/demote: n1- n2 n3/)
+  })
+
+  test('TwoServeOn: in a chain of two, a spare serves first', () => {
+    const state = newPlannerState()
+    const sketch = { servers: three, factor: 2, health: [slowDisk('n1')] }
+    const pair = config(5, 'n1 n2')
+    expect(first({ ...sketch, servers: three.slice(0, 2), chain: pair })).toMatch(/n1 is slow, but stays/)
+    expect(first({ ...sketch, chain: pair }, state)).toMatch(/join: n1 n2 \+n3/)
+    const later = { ...sketch, nowMs: 103_000 }
+    expect(next({ ...later, chain: config(6, 'n1 n2', 'n3') }, state)).toMatch(/^nothing/)
+    expect(next({ ...later, chain: config(7, 'n1 n2 n3*') }, state)).toMatch(/^nothing/)
+    expect(next({ ...later, chain: config(8, 'n1 n2 n3') }, state)).toBe('demote: n1- n2 n3')
+  })
+
+  test('TwoServeOn is asserted', () => {
+    const proposal = { chain: C0, config: config(6, 'n1 n2-'), expectedVersion: 7, reason: 'wrong' }
+    const seen = view({ servers: three, chain: config(5, 'n1 n2') })
+    expect(() => checkProposal(seen, { ...proposal, step: 'demote' })).toThrow(/TwoServeOn/)
+  })
+
+  test('in a chain of two, the spare shows whose links are slow', () => {
+    const state = newPlannerState()
+    const slow = { roundTripMs: 200 }
+    const sketch = { servers: three, factor: 2, health: [health('n1', { n2: slow, n3: slow })] }
+    const withSpare = { ...sketch, health: [...sketch.health, health('n2', { n3: 'answers' })] }
+    expect(first({ ...withSpare, chain: config(5, 'n1 n2') }, state)).toMatch(/join: n1 n2 \+n3/)
+    expect(first({ ...withSpare, chain, nowMs: 103_000 }, state)).toMatch(/demote: n1- n2 n3/)
+  })
+
+  test('a starved joiner makes room for another, but the syncs of its copying do not count', () => {
+    const sketch = { servers: four, chain: config(5, 'n1 n2', 'n3') }
+    expect(first({ ...sketch, health: [health('n3', {}, { lagMs: 190 })] })).toMatch(/cancel-join: n1 n2/)
+    expect(first({ ...sketch, health: [slowDisk('n3')] })).toMatch(/^nothing/)
+  })
+})
+
+describe('a tail that is 400 ms away', () => {
+  const away = (shortestMs: number) => {
+    const link = { roundTripMs: 400, shortestMs }
+    return [health('n1', { n2: 'answers' }), health('n3', { n1: link, n2: link })]
+  }
+  const at = (sites: string) => [...sites].map((site, i) => ({ ...server(`n${i + 1}`), site }))
+
+  test('stays if it is in another site, even if that site has been nearer', () => {
+    expect(first({ servers: at('aab'), chain, health: away(1) })).toMatch(/^nothing/)
+  })
+
+  test('goes if it is in the same site, or if its neighbour is much nearer', () => {
+    expect(first({ servers: at('aaa'), chain, health: away(400) })).toMatch(/demote: n1 n2 n3-/)
+    const neighbour = health('n4', { n2: { roundTripMs: 80 } })
+    expect(first({ servers: at('aabb'), chain, health: [...away(80), neighbour] })).toMatch(/n3-/)
+  })
+
+  test('without sites, stays only if it has always been that far', () => {
+    expect(first({ servers: three, chain, health: away(400) })).toMatch(/^nothing/)
+    expect(first({ servers: three, chain, health: away(1) })).toMatch(/demote: n1 n2 n3-/)
+  })
+})
+
+/** What is wrong in a cluster. Servers are numbered from 0, delays are in milliseconds, time in seconds. */
+interface Trouble {
+  readonly guilty: readonly number[]
+  readonly disk?: (server: number, second: number) => number
+  readonly link?: (a: number, b: number) => number
+  readonly starved?: number
+  readonly isHeadBusy?: boolean
+  readonly far?: number
+}
+
+const diskOf = (i: number): Trouble => ({ guilty: [i], disk: (j) => (j === i ? 200 : 0) })
+const linksOf = (i: number): Trouble => ({ guilty: [i], link: (a, b) => (a === i || b === i ? 100 : 0) })
+
+const TROUBLES: Record<string, Trouble> = {
+  'healthy, with spikes': { guilty: [] },
+  'the disk of the head': diskOf(0),
+  'the disk of the middle': diskOf(1),
+  'the disk of the tail': diskOf(2),
+  'the network of the head': linksOf(0),
+  'the network of the middle': linksOf(1),
+  'the network of the tail': linksOf(2),
+  'one link, from head to middle': { guilty: [0, 1], link: (a, b) => (a + b === 1 ? 100 : 0) },
+  'the head is starved of CPU': { guilty: [0], starved: 0 },
+  'whoever is the head is overloaded': { guilty: [], isHeadBusy: true },
+  'all disks are slow': { guilty: [], disk: () => 200 },
+  'the tail is at another site': { guilty: [], far: 2 },
+  // No report contains the duration of writes, so the manager sees a healthy cluster.
+  'a caching client holds writes up': { guilty: [] },
+  'a disk is slow for 40 s in every 2 min': {
+    guilty: [1],
+    disk: (i, second) => (i === 1 && second % 120 < 40 ? 200 : 0),
+  },
+}
+
+/** Runs the planner on noisy reports, twice a second. Joins and drops take no time. */
+function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: number; second: number }[] {
+  const rng = new Rng(count)
+  const noisy = (ms: number) =>
+    ms * Math.exp(rng.below(100) / 100 - 0.5) + (rng.below(100) ? 0 : rng.below(300))
+  const servers = four.slice(0, count)
+  const state = newPlannerState()
+  const demotions: { who: number; second: number }[] = []
+  let members = ['n1', 'n2', 'n3']
+  for (let second = 0; second < seconds; second += 0.5) {
+    const isBusy = (i: number) => trouble.isHeadBusy === true && servers[i]?.server === members[0]
+    const lag = (i: number) => (isBusy(i) || trouble.starved === i ? 80 : 0)
+    const reports = servers.map(({ server: id }, i) => {
+      const links = servers.flatMap(({ server: other }, j) => {
+        const shortestMs = trouble.far === i || trouble.far === j ? 80 : 0.3
+        const roundTripMs = noisy(shortestMs + (trouble.link?.(i, j) ?? 0)) + lag(i) + lag(j)
+        return i === j ? [] : [[other, { roundTripMs, shortestMs }] as const]
+      })
+      const syncMs = noisy(1 + (trouble.disk?.(i, second) ?? 0)) + lag(i)
+      return health(id, Object.fromEntries(links), {
+        syncMs,
+        isBusy: isBusy(i),
+        lagMs: isBusy(i) ? 0 : lag(i),
+      })
+    })
+    const sketch = { servers, chain: config(5, members.join(' ')), health: reports, nowMs: 1000 * second }
+    const after = plan(view(sketch), state).proposals[0]?.config
+    if (after === undefined) continue
+    const leaving = after.members.find((member) => member.leaving)
+    if (leaving) demotions.push({ who: servers.findIndex((one) => one.server === leaving.server), second })
+    const staying = after.members.filter((member) => member !== leaving)
+    members = [...staying, ...(after.joining ? [after.joining] : [])].map((member) => member.server)
+  }
+  return demotions
+}
+
+test.each(Object.entries(TROUBLES))('only the guilty are demoted, within 10 s: %s', (_, trouble) => {
+  for (const count of [3, 4]) {
+    const demotions = demotionsIn(180, trouble, count)
+    expect(demotions.filter(({ who }) => !trouble.guilty.includes(who))).toEqual([])
+    if (trouble.guilty.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
+  }
+})

@@ -1,0 +1,60 @@
+import { describe, expect, test } from 'vitest'
+import { plan } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
+import { probationsFromJson, probationsToJson } from '../../../runtime/cluster-znodes.ts'
+import { config, first, health, next, three, view } from './sketch.ts'
+
+const whole = { servers: three, chain: config(5, 'n1 n2 n3') }
+const short = { servers: three, chain: config(7, 'n1 n2') }
+const SILENT = [health('n1', { n3: 'silent' }), health('n2', { n3: 'silent' })]
+const SLOW = [health('n3', {}, { syncMs: 300 })]
+
+/** Returns the state of a manager that has demoted n3 for its slow disk, at 100,000 ms. */
+function afterSlowness(): PlannerState {
+  const state = newPlannerState()
+  expect(first({ ...whole, health: SLOW, nowMs: 98_000 }, state)).toBe('2000 ms, demote: n1 n2 n3-')
+  return state
+}
+
+describe('probation', () => {
+  test('a killed server has none', () => {
+    const state = newPlannerState()
+    next({ ...whole, health: [health('n1', { n3: 'refuses' })] }, state)
+    expect(next(short, state)).toBe('join: n1 n2 +n3')
+  })
+
+  test('doubles with each demotion, and is forgotten after a long good time', () => {
+    const state = newPlannerState()
+    const waits = [100_000, 200_000, 300_000, 2_200_000].map((nowMs) => {
+      next({ ...whole, health: SILENT, nowMs }, state)
+      next({ ...whole, health: SILENT, nowMs }, state) // the first write has failed
+      return Number.parseInt(first({ ...short, nowMs }, state), 10)
+    })
+    expect(waits).toEqual([1_000, 2_000, 4_000, 1_000])
+  })
+
+  test('ends only after good probes', () => {
+    const state = afterSlowness()
+    expect(first({ ...short, health: SLOW }, state)).toMatch(/n3 is on probation/)
+    expect(first({ ...short, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
+  })
+
+  test('survives a change of the manager, and operators see the numbers', () => {
+    const { probations, demoted } = plan(view(short), afterSlowness())
+    expect(demoted[0]?.reason).toMatch(/^n3 was demoted from c0, because it is slow \(sync 300 ms.* 10 s/)
+    const stored = probationsFromJson(probationsToJson(probations))
+    expect(probationsToJson(stored)).toBe(probationsToJson(probations))
+    expect(first({ ...short, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
+  })
+
+  test('does not hold while the chain commits nothing', () => {
+    const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
+    expect(next({ ...short, health: hung }, afterSlowness())).toBe('join: n1 n2 +n3')
+  })
+
+  test('for slowness does not hold while one member serves alone, or if demotions are turned off', () => {
+    const servers = three.filter(({ server }) => server !== 'n2')
+    expect(next({ servers, chain: config(7, 'n1'), health: SLOW }, afterSlowness())).toBe('join: n1 +n3')
+    expect(next({ ...short, health: SLOW, demoteSlow: false }, afterSlowness())).toBe('join: n1 n2 +n3')
+  })
+})
