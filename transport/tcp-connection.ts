@@ -119,8 +119,8 @@ export class TcpConnection {
   #queueBytes = 0
 
   /**
-   * @param options.helloTimeoutMs - the peer's whole hello must arrive within this time, which includes
-   * connecting. The connection must then be accepted within the same time again.
+   * @param options.helloTimeoutMs - the peer's whole hello must arrive within this time after the socket has
+   * connected. The connection must then be accepted within the same time again.
    * @param options.frameTimeoutMs - each later frame must end within this time after its first byte. Default:
    * 60,000.
    * @param options.receiver - the user of the transport, which gets the payloads directly.
@@ -149,6 +149,8 @@ export class TcpConnection {
       () => this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${options.helloTimeoutMs} ms`),
       options.helloTimeoutMs,
     )
+    // Each step of dialling takes a round trip, so each has the whole time. Else a far peer is never reached.
+    for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.#helloTimer.refresh())
     socket.setNoDelay(true)
     socket.setKeepAlive(true, KEEP_ALIVE_MS)
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))

@@ -68,6 +68,8 @@ export class CoordinatorSession {
   #sessionId = 0n
   #password: Uint8Array = NO_PASSWORD
   #timeoutMs: number
+  /** How long it took to open the last connection. */
+  #openedInMs = 0
   #lastZxid = 0
 
   constructor(options: {
@@ -205,6 +207,7 @@ export class CoordinatorSession {
     const address = this.#addresses[this.#nextAddress % this.#addresses.length]
     this.#nextAddress += 1
     if (!address || this.#state === 'closed') return
+    const dialledAtMs = this.#platform.timers.nowMs()
     const connection = new MemberConnection({
       platform: this.#platform,
       address,
@@ -221,7 +224,10 @@ export class CoordinatorSession {
       // limit accepts a new connection only from a client that logs in as one of the cluster's own processes.
       introduction: () => this.#auths.requests().map((request) => encodeRequest(XIDS.auth, request)),
       events: {
-        onOpen: (response) => this.#onOpen(response),
+        onOpen: (response) => {
+          this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
+          this.#onOpen(response)
+        },
         onPacket: (packet) => this.#onPacket(packet),
         onClose: (reason) => this.#onClose(connection, `${addressText(address)}: ${reason}`),
       },
@@ -232,12 +238,17 @@ export class CoordinatorSession {
   /**
    * Timeout for opening a connection. At first it is short enough to try every coordinator within one session
    * timeout. But opening a session is a replicated write, which may take longer on a slow network. So the
-   * timeout doubles each time that all coordinators have failed, up to the whole session timeout.
+   * timeout doubles each time that all coordinators have failed, up to the whole session timeout. It is at least
+   * twice the time that the last connection needed, so that far coordinators cost no such round again.
    */
   get #openTimeoutMs(): number {
     const count = this.#addresses.length
     const rounds = Math.min(10, Math.floor(this.#failures / count))
-    const share = Math.max(100, Math.floor(this.#timeoutMs / count))
+    const share = Math.max(
+      100,
+      Math.floor(this.#timeoutMs / count),
+      Math.min(this.#timeoutMs, 2 * this.#openedInMs),
+    )
     return Math.max(share, Math.min(this.#timeoutMs, share * 2 ** rounds))
   }
 

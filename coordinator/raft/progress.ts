@@ -12,6 +12,7 @@ export interface SnapshotTransfer {
   offset: number
   /** True while the current chunk is being read from disk. False once the chunk has been sent. */
   reading: boolean
+  /** The number that the reply to the current chunk repeats, or 0 until that chunk has been sent. */
   serial: number
   ticks: number
 }

@@ -63,18 +63,19 @@ export function onSnapshotChunkRead(raft: Raft, to: MemberId, part: SnapshotPart
       `snapshot chunk of ${part.bytes.length} bytes, asked for ${raft.limits.snapshotChunkBytesMax}`,
     )
   }
-  raft.role.snapshotSerial += 1
+  // A chunk that is resent keeps its serial, so the reply to the earlier copy still counts. With a new one, a
+  // link that needs longer than `snapshotRetryTicks` for a chunk would never get past the first.
+  const serial = goesOn && transfer.serial !== 0 ? transfer.serial : ++raft.role.snapshotSerial
   Object.assign(transfer, {
     meta: part.meta,
     offset: part.offset,
     reading: false,
-    serial: raft.role.snapshotSerial,
+    serial,
     ticks: 0,
   })
   const { meta, offset, bytes, done } = part
   const { term, memberships } = raft
   const { round } = raft.role
-  const { serial } = transfer
   const membership = membershipAt(memberships, meta.lastIndex)
   const chunk: SnapshotChunk = {
     type: 'snapshot-chunk',
@@ -116,7 +117,8 @@ export function onSnapshotReply(
   const { transfer } = progress.mode
   // Act only on the reply to the latest chunk. Otherwise each duplicate reply would send the rest of the
   // snapshot once more.
-  if (transfer.reading || reply.serial !== transfer.serial) return
+  if (transfer.serial === 0 || reply.serial !== transfer.serial) return
+  transfer.serial = 0
   transfer.offset = reply.nextOffset
   readChunk(raft, from, transfer, out)
 }

@@ -115,6 +115,15 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     expect(leader.tick(1).of('read-snapshot')).toMatchObject([{ offset: 0, meta: metaOf(4, 2) }])
   })
 
+  test('the reply to the first copy of a chunk counts, even if the chunk was sent again meanwhile', () => {
+    const leader = compactedLeader()
+    emptyLog(leader)
+    read(leader, part(metaOf(4, 2), 0))
+    leader.tick(4)
+    read(leader, part(metaOf(4, 2), 0))
+    expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toMatchObject([{ offset: 6 }])
+  })
+
   test('repeated replies, and chunks read twice, do not start a second copy', () => {
     const leader = compactedLeader()
     emptyLog(leader)
