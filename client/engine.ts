@@ -20,6 +20,7 @@ import type { EventLoop, Timer } from '../protocol/timers.ts'
 import type { Address, Refusal, Transport, TransportEvents } from '../protocol/transport.ts'
 import { cachedAnswer } from './core/delegated-reads.ts'
 import type { ClientOutbox, Operation, OperationResult } from './core/events.ts'
+import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { ClientState } from './core/state.ts'
 import { readClock, step } from './core/step.ts'
 
@@ -29,8 +30,6 @@ export interface Waiter {
   failed(error: StoreError): void
 }
 
-/** Interval of the one timer that checks all timeouts. So a timeout may fire up to this much late. */
-const TICK_MS = 20
 /** How often an idle client checks whether it should request a map. */
 const SLOW_TICK_MS = 700
 
@@ -285,7 +284,7 @@ export class Engine implements ClientOutbox {
   }
 
   #startTicking(): void {
-    this.#ticker ??= this.loop.timers.every(TICK_MS, () => this.#onTick())
+    this.#ticker ??= this.loop.timers.every(CLIENT_TICK_MS, () => this.#onTick())
   }
 
   #onTick(): void {

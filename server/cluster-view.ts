@@ -16,6 +16,8 @@ export class ClusterView {
    */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
   readonly protocol: ProtocolTraits
+  /** Counts the configurations that have changed the head or the tail of a chain. */
+  endChanges = 0
   readonly #clusterId: string
   readonly #memory: DataServerPorts['memory']
   readonly #chains = new Map<ChainId, ChainConfig>()
@@ -38,6 +40,7 @@ export class ClusterView {
   learnConfig(config: ChainConfig): boolean {
     const known = this.#chains.get(config.chain)
     if (known !== undefined && known.epoch >= config.epoch) return false
+    if (known !== undefined && endsOf(known) !== endsOf(config)) this.endChanges++
     this.#chains.set(config.chain, config)
     this.#show()
     return true
@@ -174,3 +177,5 @@ export class ClusterView {
     return keys.every((key) => rangesHave(ranges, slotOf(key)))
   }
 }
+
+const endsOf = ({ members }: ChainConfig): string => `${members[0]?.server} ${members.at(-1)?.server}`

@@ -171,6 +171,7 @@ export class DataServer implements ServerContext {
     this.health.learnIncarnation(server, registration.incarnation)
     if (!this.view.learnServer(registration) || server === this.id) return
     this.native.mapHolders.onAddressesChanged()
+    this.iteration.schedule()
     this.outgoing.carrier.setAddress(server, { host, port })
   }
 

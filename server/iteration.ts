@@ -116,6 +116,7 @@ export class Iteration {
 
   #send(): void {
     const { outgoing, native, local, ports } = this.#server
+    if (native.mapHolders.sendNews()) this.schedule()
     outgoing.flush()
     native.endIteration()
     if (local.times.hasAnswers) local.times.endIteration(ports.clock.nowMs())
@@ -138,11 +139,10 @@ export class Iteration {
   }
 
   readonly #onTick = (): void => {
-    const { options, log, replicas, native, health } = this.#server
+    const { options, log, replicas, health } = this.#server
     const stepMs = this.#tickMs
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
-    if (native.mapHolders.tick()) this.schedule()
     replicas.confirmDurable() // catches up if a slow store has delayed a confirmation
     replicas.stepAll({ type: 'tick' })
     if (options.rests === false || !replicas.areIdle) this.#wake()

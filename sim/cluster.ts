@@ -1,5 +1,6 @@
 import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { Replica } from '../chain/state.ts'
+import { CLIENT_TICK_MS } from '../client/core/limits.ts'
 import { chainIds } from '../coordinator/manager/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
@@ -316,7 +317,7 @@ export class SimCluster extends World {
       caches: this.#caches(index),
       lostRecalls,
       codec,
-      tickMs: TICK_MS,
+      tickMs: CLIENT_TICK_MS,
     })
   }
 

@@ -76,7 +76,9 @@ const REFRESH_AGAIN_MS = 200
  */
 function refresh(state: ClientState, key: Key, time: DelegationTime, nowMs: Millis, out: ClientOutbox): void {
   const { server, chain } = time
-  if (time.refresh !== null && nowMs - time.refresh.sentAtMs < REFRESH_AGAIN_MS) return
+  // The next read replaces the one in flight, so wait as long as this replica may need for its answer.
+  const againMs = Math.max(REFRESH_AGAIN_MS, state.health.patienceMs(server))
+  if (time.refresh !== null && nowMs - time.refresh.sentAtMs < againMs) return
   // Delegations cannot be renewed once newer ones from the same replica have replaced them.
   if (state.delegations.get(nameOf(server, chain)) !== time) return
   const call = state.nextCall++

@@ -6,10 +6,24 @@ interface Peer {
    * so that a new replica looks fastest and is tried soon.
    */
   latencyMs: number
+  /** How much the latency varies, as TCP estimates it (RFC 6298). */
+  deviationMs: number
+  /** When the peer last replied to a request. */
+  heardAtMs: number
+  /** When the peer last got a hedged read. */
+  hedgedToAtMs: number
   suspectUntilMs: number
+  /** Reads prefer other replicas until this time, even if the peer answers. That pause was `slowMs` long. */
+  slowUntilMs: number
+  slowMs: number
 }
 
-/** Tracks each peer's latency, and which peers have failed recently. */
+/** A replica that was slow once is avoided for this fraction of `suspectMs`. */
+const FIRST_SLOW_SHARE = 1 / 8
+/** A replica that is slow again and again is avoided for up to this multiple of `suspectMs`. */
+const LAST_SLOW_FACTOR = 4
+
+/** Tracks each peer's latency, and which peers have failed or been slow recently. */
 export class Health {
   readonly #suspectMs: number
   readonly #peers = new Map<string, Peer>()
@@ -27,26 +41,71 @@ export class Health {
     return this.#peers.get(peer)?.latencyMs ?? 0
   }
 
+  /** Returns the time within which this peer answers nearly every read, or 0 before its first answer. */
+  patienceMs(name: string): number {
+    const peer = this.#peers.get(name)
+    return peer === undefined ? 0 : 3 * peer.latencyMs + 4 * peer.deviationMs
+  }
+
+  heardAtMs(peer: string): number {
+    return this.#peers.get(peer)?.heardAtMs ?? Number.NEGATIVE_INFINITY
+  }
+
   isSuspect(peer: string): boolean {
     return (this.#peers.get(peer)?.suspectUntilMs ?? 0) > this.#nowMs
   }
 
-  /** Avoids this peer for a while, because its connection broke or a request to it timed out. */
+  /** Whether reads should go to another replica, because this one is suspect or has been slow. */
+  isAvoided(name: string): boolean {
+    const peer = this.#peers.get(name)
+    return peer !== undefined && (peer.suspectUntilMs > this.#nowMs || peer.slowUntilMs > this.#nowMs)
+  }
+
+  /** Avoids this peer until it replies, or for a while, because its connection broke or it is silent. */
   suspect(peer: string): void {
     this.#peer(peer).suspectUntilMs = this.#nowMs + this.#suspectMs
+  }
+
+  /**
+   * Avoids this peer for a while, because another one has answered a read for it. The pause doubles if the
+   * peer is slow again soon after the last pause.
+   */
+  wasSlow(name: string): void {
+    const peer = this.#peer(name)
+    if (peer.slowUntilMs > this.#nowMs) return
+    const isAgain = peer.slowMs > 0 && this.#nowMs < peer.slowUntilMs + 2 * this.#suspectMs
+    peer.slowMs = isAgain
+      ? Math.min(peer.slowMs * 2, this.#suspectMs * LAST_SLOW_FACTOR)
+      : this.#suspectMs * FIRST_SLOW_SHARE
+    peer.slowUntilMs = this.#nowMs + peer.slowMs
+  }
+
+  /**
+   * Whether a hedged read may go to this peer, which is then noted. A suspect peer gets only one in
+   * `pauseMs`. That shows whether it answers again, and adds no load if all replicas are stalled.
+   */
+  admitsHedge(name: string, pauseMs: number): boolean {
+    const peer = this.#peer(name)
+    if (this.isSuspect(name) && this.#nowMs - peer.hedgedToAtMs < pauseMs) return false
+    peer.hedgedToAtMs = this.#nowMs
+    return true
   }
 
   /** Notes an answer to a read, `latencyMs` after the read was sent. */
   answered(name: string, latencyMs: number): void {
     const peer = this.#peer(name)
     peer.suspectUntilMs = 0
-    peer.latencyMs = peer.latencyMs === 0 ? latencyMs : peer.latencyMs + (latencyMs - peer.latencyMs) / 8
+    peer.heardAtMs = this.#nowMs
+    const errorMs = peer.latencyMs === 0 ? 0 : latencyMs - peer.latencyMs
+    peer.deviationMs += (Math.abs(errorMs) - peer.deviationMs) / 4
+    peer.latencyMs = peer.latencyMs === 0 ? latencyMs : peer.latencyMs + errorMs / 8
   }
 
   /** Records that the peer is alive, because it sent some reply. */
-  heard(peer: string): void {
-    const found = this.#peers.get(peer)
-    if (found !== undefined) found.suspectUntilMs = 0
+  heard(name: string): void {
+    const peer = this.#peer(name)
+    peer.suspectUntilMs = 0
+    peer.heardAtMs = this.#nowMs
   }
 
   forget(peer: string): void {
@@ -56,7 +115,15 @@ export class Health {
   #peer(name: string): Peer {
     let peer = this.#peers.get(name)
     if (peer === undefined) {
-      peer = { latencyMs: 0, suspectUntilMs: 0 }
+      peer = {
+        latencyMs: 0,
+        deviationMs: 0,
+        heardAtMs: Number.NEGATIVE_INFINITY,
+        hedgedToAtMs: Number.NEGATIVE_INFINITY,
+        suspectUntilMs: 0,
+        slowUntilMs: 0,
+        slowMs: 0,
+      }
       this.#peers.set(name, peer)
     }
     return peer

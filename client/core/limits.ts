@@ -7,8 +7,16 @@ export interface ClientLimits {
    * send queue for one server, so this client cannot overflow that queue.
    */
   readonly outstandingBytesMax: number
-  /** An attempt that gets no answer for this long is retried, at another server if possible. */
+  /**
+   * An attempt that gets no answer for this long is retried, at another server if possible. It waits longer
+   * if the server's reads are that slow. A late answer still counts.
+   */
   readonly tryTimeoutMs: number
+  /**
+   * A read asks another replica too, once its server has been silent for a few times its usual latency, and
+   * at least this long. A value of `tryTimeoutMs` or more turns that off.
+   */
+  readonly hedgeMinMs: number
   readonly backoffFirstMs: number
   readonly backoffMaxMs: number
   /** A server is avoided for this long after its connection broke or a request to it timed out. */
@@ -24,10 +32,14 @@ export interface ClientLimits {
   readonly sessionWindowMax: number
 }
 
+/** Interval of the one timer that checks all timeouts. So a timeout may fire up to this much late. */
+export const CLIENT_TICK_MS = 20
+
 export const CLIENT_LIMITS: ClientLimits = {
   outstandingMax: 10_000,
   outstandingBytesMax: 48 * 1024 * 1024,
   tryTimeoutMs: 1_000,
+  hedgeMinMs: 20,
   backoffFirstMs: 20,
   backoffMaxMs: 500,
   suspectMs: 1_000,

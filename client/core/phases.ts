@@ -52,7 +52,8 @@ export const NEXT: Readonly<Record<Phase, Readonly<Record<PhaseEvent, Next>>>> =
   'in-flight': {
     refused: 'retry',
     lost: 'retry-if-harmless',
-    'newer-map': 'stay',
+    // This applies only if the new configuration names another server for the request.
+    'newer-map': 'retry-if-harmless',
     woken: 'retry-if-harmless',
   },
   'backing-off': { refused: 'stay', lost: 'stay', 'newer-map': 'send', woken: 'send' },

@@ -12,7 +12,7 @@ import type { Health } from './health.ts'
  * Which servers get the writes and the reads of one chain. It is computed from the chain's configuration, and
  * replaced when a newer one arrives.
  */
-interface ChainRoute {
+export interface ChainRoute {
   readonly config: ChainConfig
   readonly head: ServerId | null
   /** All servers that may answer a read, in any site. */
@@ -237,6 +237,7 @@ export class Routing {
     return (
       (policy === 'nearest' ? this.#roundRobin(route.readers.spread, health, avoid) : null) ??
       this.#roundRobin(others, health, avoid) ??
+      others.find((server) => server !== avoid && !health.isSuspect(server)) ??
       others.find((server) => server !== avoid) ??
       others[0] ??
       null
@@ -248,7 +249,7 @@ export class Routing {
     const start = this.#stays ? this.#cursor - 1 : this.#cursor++
     for (let i = 0; i < count; i++) {
       const server = candidates[(start + i) % count]
-      if (server !== undefined && server !== avoid && !health.isSuspect(server)) return server
+      if (server !== undefined && server !== avoid && !health.isAvoided(server)) return server
     }
     return null
   }
@@ -258,7 +259,7 @@ export class Routing {
       return this.#roundRobin(candidates, health, avoid)
     let best: ServerId | null = null
     for (const server of candidates) {
-      if (server === avoid || health.isSuspect(server)) continue
+      if (server === avoid || health.isAvoided(server)) continue
       if (best === null || health.latencyMs(server) < health.latencyMs(best)) best = server
     }
     return best

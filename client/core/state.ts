@@ -25,6 +25,10 @@ export interface Request {
   deadlineMs: number
   /** When the request's current wait ends, for example the wait for a reply or for the end of a backoff. */
   wakeAtMs: number
+  /** When the attempt in flight times out. */
+  tryUntilMs: number
+  /** The attempts of a read after which another replica was asked too, oldest first. */
+  hedged: readonly HedgedTry[]
   /**
    * The id of the attempt in flight, which the server's reply repeats. It is 0 while no attempt is in flight.
    */
@@ -67,6 +71,12 @@ export interface Request {
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** For an internal `open-session` request: the session that it opens. Null for an application's request. */
   readonly opens: ChainSession<Request> | null
+}
+
+interface HedgedTry {
+  readonly call: number
+  readonly server: string
+  readonly sentAtMs: number
 }
 
 interface Refresh {
@@ -123,6 +133,8 @@ export interface ClientState {
    */
   sleptAtMs: number
   nowMs: Millis
+  /** The time of the last tick that has been handled. */
+  tickedAtMs: number
   nextCall: number
   outstandingCount: number
   outstandingBytes: number
@@ -135,6 +147,8 @@ export interface ClientState {
   /** Requests for a map that have failed in a row. */
   mapFailures: number
   mapCursor: number
+  /** When the members of each chain were last asked for the map, because one of them was silent. */
+  readonly membersAskedAtMs: Map<ChainId, number>
   closed: boolean
 }
 
@@ -172,6 +186,7 @@ export function createClientState(options: ClientOptions): ClientState {
     delegations: new Map(),
     sleptAtMs: Number.NEGATIVE_INFINITY,
     nowMs: asMillis(0),
+    tickedAtMs: 0,
     nextCall: 1,
     outstandingCount: 0,
     outstandingBytes: 0,
@@ -184,11 +199,13 @@ export function createClientState(options: ClientOptions): ClientState {
     // Start at a random address. Otherwise clients that start together would all ask the same server for the
     // cluster map.
     mapCursor: Math.floor(rng.next() * bootstrap.length),
+    membersAskedAtMs: new Map(),
     closed: false,
   }
 }
 
 const NOBODY: readonly string[] = []
+const NO_TRIES: readonly HedgedTry[] = []
 const NO_POSITIONS: readonly LanePosition<Request>[] = []
 
 export const createRequest = (
@@ -200,6 +217,8 @@ export const createRequest = (
   phase: 'backing-off',
   deadlineMs: state.nowMs + operation.timeoutMs,
   wakeAtMs: 0,
+  tryUntilMs: 0,
+  hedged: NO_TRIES,
   call: 0,
   unanswered: null,
   inDoubt: false,

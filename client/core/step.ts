@@ -22,6 +22,7 @@ import type { ClientEvent, ClientOutbox, Operation, OperationResult } from './ev
 import { adoptMap, askForMap, mapArrived, mapRequestLost, renewMap, wantMap } from './map-refresh.ts'
 import { NEXT } from './phases.ts'
 import { readerCount } from './routing.ts'
+import { checkSilence, learnFromHedge } from './silence.ts'
 import { type ClientState, createRequest, mayHaveHappened, type Request } from './state.ts'
 import {
   beginAnew,
@@ -151,7 +152,10 @@ function onResult(
   // No request waits for this reply. There are two possible reasons:
   // - It answers an internal read that renews the leases on cached keys. `onRefreshed` handles that.
   // - It is late: its request has timed out, or another attempt was answered first.
-  if (request === undefined) return onRefreshed(state, from, call, result)
+  if (request === undefined) {
+    state.health.heard(from)
+    return onRefreshed(state, from, call, result)
+  }
   const { operation } = request
   const kind = READ_RESULTS.has(result.type) ? 'read' : result.type === 'status' ? 'status' : 'write'
   // Ignore a reply of the wrong kind.
@@ -161,6 +165,7 @@ function onResult(
   const timed = kind === 'read' && result.type !== 'changes' && call === request.call
   if (timed) state.health.answered(from, state.nowMs - request.sentAtMs)
   else state.health.heard(from)
+  if (request.hedged.length > 0) learnFromHedge(state, request, call)
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN') return beginAnew(state, request, out)
   if (kind !== 'status') noteSeen(request, result as Exclude<OperationResult, { type: 'status' }>)
   keepDelegated(state, { request, call, from }, result, out)
@@ -196,16 +201,38 @@ function noteSeen({ session }: Request, result: Exclude<OperationResult, { type:
   }
 }
 
-/** Adopts a map. Requests that wait for a newer configuration of their chain are sent at once. */
+/**
+ * Adopts a map. Requests that wait for a newer configuration of their chain are sent at once, and so are
+ * those that wait for a server which has lost its role.
+ */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   const wasKnown = state.routing.known
   const newer = new Set<ChainId | null>(adoptMap(state, map, out))
   if (newer.size === 0) return
+  // End all these attempts before any is repeated. A write is then held until the one before it was resent.
+  for (const [call, request] of [...state.calls]) {
+    if (request.call !== call || !newer.has(request.chain) || !isAtFormerServer(state, request)) continue
+    endTry(request, { mayBeAnswered: true })
+    request.lastFailure = { code: 'TIMEOUT', message: `no reply from ${request.server}, which was replaced` }
+    state.waiting.add(request)
+  }
   for (const request of [...state.waiting]) {
     if (!state.waiting.has(request) || NEXT[request.phase]['newer-map'] !== 'send') continue
     if (request.lastFailure?.code === 'OVERLOADED') continue
-    if (!wasKnown || newer.has(request.chain) || request.chain === null) dispatch(state, request, out)
+    if (wasKnown && !newer.has(request.chain) && request.chain !== null) continue
+    request.backoffs = 0 // the new head may get the configuration a moment after this client
+    dispatch(state, request, out)
   }
+}
+
+/** Whether the attempt in flight may be repeated, and went to a server that no longer takes such requests. */
+function isAtFormerServer(state: ClientState, request: Request): boolean {
+  const { operation, chain, server } = request
+  const route = chain === null ? null : state.routing.route(chain)
+  if (route === null || route.head === null || !isRetriable(state, request)) return false
+  return operation.type === 'write'
+    ? route.head !== server
+    : !route.allReaders.some((name) => name === server)
 }
 
 function onFailed(state: ClientState, call: number, failure: Failure, out: ClientOutbox): void {
@@ -354,6 +381,7 @@ function onTick(state: ClientState, out: ClientOutbox): void {
   }
   if (state.outstandingCount > 0 && nowMs - state.mapAtMs > state.limits.mapAgeMaxMs) state.mapWanted = true
   askForMap(state, out)
+  state.tickedAtMs = nowMs
 }
 
 function onDue(state: ClientState, request: Request, out: ClientOutbox): void {
@@ -363,6 +391,7 @@ function onDue(state: ClientState, request: Request, out: ClientOutbox): void {
   const next = NEXT[request.phase].woken
   if (next === 'send') return dispatch(state, request, out)
   if (next === 'stay') return
+  if (nowMs < request.tryUntilMs) return checkSilence(state, request, out)
   const { server, session, operation } = request
   if (server !== null) state.health.suspect(server)
   if (operation.type === 'read') session?.forgetUncommitted()

@@ -257,8 +257,12 @@ export function send(state: ClientState, request: Request, server: string, out: 
   const waitMs =
     operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
   const patient = request.operation.type === 'status' || !isRetriable(state, request)
-  const tryUntilMs = patient ? request.deadlineMs : state.nowMs + waitMs + state.limits.tryTimeoutMs
-  request.wakeAtMs = Math.min(request.deadlineMs, tryUntilMs)
+  const { nowMs, limits, health } = state
+  const tryMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
+  request.tryUntilMs = patient ? request.deadlineMs : Math.min(request.deadlineMs, nowMs + tryMs)
+  // Look earlier whether the server is silent, unless it may hold the request.
+  const isHeld = operation.type === 'read' && operation.command.type === 'changes'
+  request.wakeAtMs = isHeld ? request.tryUntilMs : Math.min(request.tryUntilMs, nowMs + limits.hedgeMinMs)
   out.send(server, messageOf(state, request, call))
 }
 

@@ -88,7 +88,7 @@ export class NativeListener {
 
   constructor(server: ServerContext) {
     this.#server = server
-    this.mapHolders = new MapHolders(server.view, server.outgoing)
+    this.mapHolders = new MapHolders(server.view, server.outgoing, () => server.ports.clock.nowMs())
   }
 
   get pendingCount(): number {
@@ -268,21 +268,30 @@ export class NativeListener {
  * forgotten.
  */
 const CLIENTS_MAX = 10_000
-/** Most maps that are sent in one tick, so that many clients do not block the event loop. */
-const MAPS_PER_TICK_MAX = 200
+/** Most maps that are sent in one iteration, so that many clients do not block the event loop. */
+const MAPS_AT_ONCE_MAX = 200
+/** A client that waits for a silent server asks for the map every second. */
+const WAITING_MS = 2_000
 
 /**
  * Remembers the clients that have requested the map, and sends it again when a server is added or changes its
  * address. So even an idle client learns of new servers before the last server that it knows is stopped.
+ *
+ * A client that has asked lately may be waiting for a failover. It gets the map again as soon as a chain has
+ * another head or tail.
  */
 export class MapHolders {
   readonly #view: ClusterView
   readonly #outgoing: Pick<Outgoing, 'toClient'>
-  readonly #clients = new Set<string>()
-  /** Clients that have not been sent the newest addresses yet. */
+  readonly #nowMs: () => number
+  /** When each client last asked, oldest first. */
+  readonly #clients = new Map<string, number>()
+  #endChanges = 0
+  /** Clients that have not been sent the newest map yet. */
   #outdated = new Set<string>()
 
-  constructor(view: ClusterView, outgoing: Pick<Outgoing, 'toClient'>) {
+  constructor(view: ClusterView, outgoing: Pick<Outgoing, 'toClient'>, nowMs: () => number) {
+    this.#nowMs = nowMs
     this.#view = view
     this.#outgoing = outgoing
   }
@@ -290,8 +299,8 @@ export class MapHolders {
   /** Answers a client's request for the map. */
   answer(client: string, call: number): void {
     this.forget(client)
-    this.#clients.add(client)
-    if (this.#clients.size > CLIENTS_MAX) this.forget(this.#clients.values().next().value ?? client)
+    this.#clients.set(client, this.#nowMs())
+    if (this.#clients.size > CLIENTS_MAX) this.forget(this.#clients.keys().next().value ?? client)
     this.#send(client, call)
   }
 
@@ -301,21 +310,24 @@ export class MapHolders {
   }
 
   onAddressesChanged(): void {
-    this.#outdated = new Set(this.#clients)
+    this.#outdated = new Set(this.#clients.keys())
   }
 
-  /**
-   * Sends the new cluster map to some of the clients that have an outdated one. @returns whether it has sent
-   * any.
-   */
-  tick(): boolean {
+  /** Sends the new map to some of the clients that have an outdated one. @returns whether others are left. */
+  sendNews(): boolean {
+    if (this.#endChanges !== this.#view.endChanges) {
+      this.#endChanges = this.#view.endChanges
+      const sinceMs = this.#nowMs() - WAITING_MS
+      for (const [client, askedAtMs] of this.#clients) if (askedAtMs >= sinceMs) this.#outdated.add(client)
+    }
+    if (this.#outdated.size === 0) return false
     let sent = 0
     for (const client of this.#outdated) {
       this.#outdated.delete(client)
       this.#send(client, 0)
-      if (++sent === MAPS_PER_TICK_MAX) break
+      if (++sent === MAPS_AT_ONCE_MAX) break
     }
-    return sent > 0
+    return this.#outdated.size > 0
   }
 
   #send(client: string, call: number): void {

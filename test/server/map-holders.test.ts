@@ -2,19 +2,36 @@ import { expect, test } from 'vitest'
 import { PROTOCOLS } from '../../protocol/replication.ts'
 import { MapHolders } from '../../server/clients/native-listener.ts'
 import { ClusterView } from '../../server/cluster-view.ts'
+import { fakeChain } from '../support/fake-server.ts'
 
-test('clients that have asked for the map get it once more after a new server, some in each tick', () => {
+test('clients that have asked for the map get it once more after a new server, some in each iteration', () => {
   const sent: string[] = []
-  const holders = new MapHolders(new ClusterView(PROTOCOLS.craq, ''), {
-    toClient: (client) => sent.push(client),
-  })
+  const outgoing = { toClient: (client: string) => sent.push(client) }
+  const holders = new MapHolders(new ClusterView(PROTOCOLS.craq, ''), outgoing, () => 0)
   const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
   for (const client of clients) holders.answer(client, 1)
-  expect([sent.splice(0), holders.tick()]).toEqual([clients, false])
+  expect([sent.splice(0), holders.sendNews()]).toEqual([clients, false])
   holders.onAddressesChanged()
   holders.forget('client-0')
-  holders.tick()
+  holders.sendNews()
   expect(sent.length).toBe(200)
-  holders.tick()
-  expect([sent, holders.tick()]).toEqual([clients.slice(1), false])
+  holders.sendNews()
+  expect([sent, holders.sendNews()]).toEqual([clients.slice(1), false])
+})
+
+test('a client that has asked lately gets the map when a chain has another head', () => {
+  const sent: string[] = []
+  let nowMs = 0
+  const view = new ClusterView(PROTOCOLS.craq, '')
+  const holders = new MapHolders(view, { toClient: (client) => sent.push(client) }, () => nowMs)
+  const toldOf = (epoch: number, ...servers: string[]) => {
+    sent.length = 0
+    view.learnConfig(fakeChain({ chain: 'c0', servers, epoch }))
+    holders.sendNews()
+    return [...sent]
+  }
+  holders.answer('idle', 1)
+  nowMs = 5_000
+  holders.answer('waiting', 1)
+  expect([toldOf(1, 'n1', 'n2', 'n3'), toldOf(2, 'n1', 'n3'), toldOf(3, 'n3')]).toEqual([[], [], ['waiting']])
 })

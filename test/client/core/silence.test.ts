@@ -1,0 +1,173 @@
+import { describe, expect, test } from 'vitest'
+import { CACHE_LIMITS } from '../../../client/core/read-cache.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, identityOf, type Sent } from './driver.ts'
+
+const mapOf = (epoch: number, ...servers: string[]) => fakeMap([fakeChain({ chain: 'c0', servers, epoch })])
+const map = mapOf(1, 'n1', 'n2', 'n3')
+const targetsOf = (sent: readonly Sent[]) => sent.map(({ to }) => to)
+
+/** Lets time pass, with a tick every 20 ms, and returns what the client has sent. */
+function pass(driver: Driver, ms: number): Sent[] {
+  for (let i = 0; i < ms; i += 20) driver.after(20)
+  return driver.take()
+}
+
+/** Runs reads one after another that take `ms` each, and returns their servers. */
+function reads(driver: Driver, count: number, ms = 1): string[] {
+  return Array.from({ length: count }, () => {
+    driver.get()
+    const sent = driver.takeOne()
+    driver.nowMs += ms
+    driver.answerRead(sent)
+    return sent.to
+  })
+}
+
+/** Sends a read to n1, which stays silent, and returns the attempt and its hedge. */
+function hedged(driver: Driver): { id: number; first: Sent; second: Sent } {
+  const id = driver.get({ policy: 'head' })
+  const first = driver.takeOne()
+  const [second, ...more] = pass(driver, 40)
+  expect([first.to, second?.message.type, more]).toEqual(['n1', 'read', []])
+  return { id, first, second: second ?? first }
+}
+
+describe('hedged reads', () => {
+  test('a silent replica costs two ticks, is avoided, and is tried again later', () => {
+    const driver = Driver.knowing(map)
+    const { id, first, second } = hedged(driver)
+    driver.answerRead(second)
+    expect(driver.ending(id)).toBe('values')
+    driver.answerRead(first)
+    expect(reads(driver, 6)).not.toContain('n1')
+    driver.nowMs += 125
+    expect(reads(driver, 6)).toContain('n1')
+  })
+
+  test('a replica that is slow again is avoided twice as long', () => {
+    const driver = Driver.knowing(map)
+    for (const pauseMs of [125, 250, 500]) {
+      const { first, second } = hedged(driver)
+      driver.answerRead(second)
+      driver.answerRead(first)
+      driver.nowMs += pauseMs - 10
+      expect(reads(driver, 3)).not.toContain('n1')
+      driver.nowMs += 10
+    }
+  })
+
+  test('if the first replica wins, as with a dirty key or a large value, the next such read is not hedged', () => {
+    const driver = Driver.knowing(map)
+    reads(driver, 6)
+    const { id, first } = hedged(driver)
+    driver.nowMs += 40
+    driver.answerRead(first)
+    expect(driver.ending(id)).toBe('values')
+    driver.get({ policy: 'head' })
+    expect(targetsOf(pass(driver, 80))).toEqual(['n1'])
+  })
+
+  test('a far replica gets a few times its usual latency', () => {
+    const driver = Driver.knowing(map)
+    reads(driver, 6, 80)
+    driver.get()
+    driver.take()
+    expect([pass(driver, 240).length, pass(driver, 20).length]).toEqual([0, 1])
+  })
+
+  test('a replica that answers other reads is not silent, however long its queue is', () => {
+    const driver = Driver.knowing(map)
+    for (let i = 0; i < 40; i++) driver.get({ policy: 'head' })
+    for (const sent of driver.take()) {
+      expect(pass(driver, 20)).toEqual([])
+      driver.answerRead(sent)
+    }
+  })
+
+  test('a pause of the client itself is no silence', () => {
+    const driver = Driver.knowing(map)
+    driver.get()
+    driver.take()
+    driver.after(500)
+    expect(driver.take()).toEqual([])
+  })
+
+  test('all reads leave a frozen replica at once, but only a few go on if all replicas are stalled', () => {
+    const driver = Driver.knowing(map)
+    for (let i = 0; i < 100; i++) driver.get({ policy: 'head' })
+    driver.take()
+    expect(pass(driver, 40)).toHaveLength(100)
+
+    const stalled = Driver.knowing(map)
+    for (const server of ['n2', 'n3']) stalled.state.health.suspect(server)
+    for (let i = 0; i < 100; i++) stalled.get({ policy: 'head' })
+    stalled.take()
+    expect(pass(stalled, 200).length).toBeLessThanOrEqual(20)
+  })
+
+  test('the policy `tail` asks no other replica', () => {
+    const driver = Driver.knowing(map)
+    driver.get({ policy: 'tail' })
+    driver.take()
+    expect(pass(driver, 500).map(({ message }) => message.type)).not.toContain('read')
+  })
+
+  test('a hedge carries the token, and only the delegation of the winner is kept', () => {
+    const driver = Driver.knowing({ ...map, delegates: true }, { cache: CACHE_LIMITS })
+    const { first, second } = hedged(driver)
+    const delegation = { ms: 1_000, recalls: 0 }
+    driver.answerRead(second, { at: 7, delegation })
+    driver.answerRead(first, { at: 6, delegation })
+    expect(driver.results.get(driver.get())).toMatchObject({ at: 7 })
+    driver.get({ consistency: { type: 'eventual' } })
+    expect(pass(driver, 40).map(({ message }) => message)).toMatchObject([
+      { options: { atLeast: 7 } },
+      { options: { atLeast: 7 } },
+    ])
+  })
+})
+
+describe('writes during a failover', () => {
+  const next = { type: 'map-reply', call: 0, map: mapOf(2, 'n2', 'n3') } as const
+
+  test('a frozen head: the other members are asked once, and their next map moves the writes, in order', () => {
+    const driver = Driver.inSession(map)
+    for (let i = 0; i < 3; i++) driver.put()
+    const first = driver.take()
+    expect(pass(driver, 800).map(({ to, message }) => `${to} ${message.type}`)).toEqual([
+      'n2 map-request',
+      'n3 map-request',
+    ])
+    driver.reply('n3', next)
+    const again = driver.take()
+    expect(targetsOf(again)).toEqual(['n2', 'n2', 'n2'])
+    expect(again.map(identityOf)).toEqual(first.map(identityOf))
+  })
+
+  test('a dead head: a new head that is not ready yet costs only the shortest pause', () => {
+    const driver = Driver.inSession(map)
+    driver.put()
+    for (let i = 0; i < 15; i++) {
+      driver.down('n1')
+      pass(driver, 20)
+    }
+    driver.reply('n3', next)
+    const [sent] = driver.takeRequests()
+    expect(sent?.to).toBe('n2')
+    if (sent !== undefined) driver.fails(sent, 'NOT_HEAD')
+    expect(pass(driver, 20).filter(({ message }) => message.type === 'write')).toHaveLength(1)
+  })
+
+  test('a write without an identity is not sent again, and neither is one whose head stays', () => {
+    const once = Driver.knowing(map, { exactlyOnce: false })
+    once.put()
+    once.take()
+    once.reply('n3', next)
+    const driver = Driver.inSession(map)
+    driver.put()
+    driver.take()
+    driver.reply('n3', { ...next, map: mapOf(2, 'n1', 'n2') })
+    expect([once.take(), driver.take()]).toEqual([[], []])
+  })
+})
