@@ -49,6 +49,7 @@ const LONGER = [
     'simulator/control/session-timeout',
     'simulator/nemesis',
     'simulator/seeds-2',
+    'simulator/stalled-moves',
     'page/screens',
     'page-ui/ways-through',
     'compare/peers-failures',

@@ -44,9 +44,10 @@ import { refuseResult, refuseSession } from './sessions/quotas.ts'
 import { newClientSessions } from './sessions/session-state.ts'
 import { refuseOutOfOrder } from './sessions/write-order.ts'
 import { refusedForSlots, versionToRead } from './slots/slot-owner.ts'
+import { updateProgress } from './slots/slot-progress.ts'
 import { askIfUnwritten, onSlotsQuery, onSlotsUnwritten, sendSlotsQuery } from './slots/slot-reads.ts'
 import { keepSlots, onSlotsFlushed } from './slots/slot-report.ts'
-import { answerHeldRequest, onSlotsRequest } from './slots/slot-source.ts'
+import { answerHeldRequest, giveUpOnOrder, onSlotsRequest } from './slots/slot-source.ts'
 import { copiedUpTo, newSlotWork } from './slots/slot-state.ts'
 import { askForSlots, onSlotsPage, sweepSlots, sweepWhileIdle } from './slots/slot-target.ts'
 import { newestShift, resetCleanShift } from './slots/version-clock.ts'
@@ -236,6 +237,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     tendParked(replica, out)
     sendSlotsQuery(replica, out)
     sweepSlots(replica, out)
+    updateProgress(replica)
     allowBackgroundWork(replica)
   },
 
@@ -245,6 +247,7 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     tendVerdicts(replica, out, onRead)
     workInBackground(replica, out)
     sweepWhileIdle(replica, out)
+    giveUpOnOrder(replica, out)
   },
 
   afterFlush(replica, out) {

@@ -42,6 +42,8 @@ export interface ChainLimits {
    * because the other chain has not copied them yet.
    */
   readonly uncopiedBytesMax: number
+  /** A head that copies slots from another chain reports its progress to the manager at this interval. */
+  readonly moveReportMs: number
   /** Size limit of one `append` message. The entry that reaches the limit is still included. */
   readonly appendBytesMax: number
   /**
@@ -112,6 +114,7 @@ export const CHAIN_LIMITS: ChainLimits = {
   changesWaitMsMax: 10_000,
   retainedBytesMax: 64 * 1024 * 1024,
   uncopiedBytesMax: 256 * 1024 * 1024,
+  moveReportMs: 2_000,
   appendBytesMax: 1024 * 1024,
   inFlightBytesMax: 8 * 1024 * 1024,
   joinerBytesMax: 1024 * 1024,

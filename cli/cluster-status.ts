@@ -84,9 +84,10 @@ export function notesOf(servers: readonly ServerStatus[]): readonly ChainNote[] 
 
 /**
  * Formats the chain manager's notes for the terminal, one line each. The text of a note already names its
- * chain.
+ * chain. Problems are marked with `!`.
  */
-export const noteLines = (notes: readonly ChainNote[]): string[] => notes.map(({ reason }) => `! ${reason}`)
+export const noteLines = (notes: readonly ChainNote[]): string[] =>
+  notes.map(({ reason, isProgress }) => (isProgress ? reason : `! ${reason}`))
 
 /** Sorts c2 before c10. */
 export const byNumber = (a: string, b: string): number =>
@@ -225,6 +226,12 @@ function withoutCoordinators(
   return [
     'no server hears a majority of the coordinators: no member can be replaced, and servers that were restarted serve nothing. `catenary coordinator list` tells who answers',
     ...stuck,
+    ...chains
+      .filter(({ rows }) => rows.some(({ replica }) => replica.hasGivenSlotsUp))
+      .map(
+        ({ chain }) =>
+          `${chain} has given slots up in a move: they are not served until the coordinators are back`,
+      ),
   ]
 }
 

@@ -55,7 +55,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A chain needs something that the manager cannot give it
+          summary: A chain needs something that the manager cannot give it, or a move of slots has stalled
           action: catenary status says what it waits for.
       - alert: CatenaryChainMisplaced
         expr: max(catenary_manager_misplaced_chains) > 0

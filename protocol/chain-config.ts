@@ -52,6 +52,11 @@ export interface SlotMove {
   readonly from: ChainId
   readonly to: ChainId
   readonly slots: readonly SlotRange[]
+  /**
+   * The manager's order to the chain `from` to stop writing the slots, because their copy has caught up. Only
+   * the configuration of that chain has it.
+   */
+  readonly handover?: true
 }
 
 /**
@@ -150,6 +155,14 @@ export const memberSchema = v.object({
   leaving: v.fallback(v.boolean(), false),
 })
 
+const slotMoveSchema = lenientObject({
+  number: count,
+  from: chainId,
+  to: chainId,
+  slots: slotRanges,
+  handover: ifValid(v.literal(true)),
+})
+
 export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
   lenientObject({
     chain: chainId,
@@ -158,7 +171,7 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
     joining: v.nullish(joinerSchema, null),
     slots: slotRanges,
     yielding: ifValid(v.literal(true)),
-    moving: ifValid(v.object({ number: count, from: chainId, to: chainId, slots: slotRanges })),
+    moving: ifValid(slotMoveSchema),
     moved: ifValid(v.object({ number: count, with: chainId })),
     givenUpTo: ifValid(count),
     removed: ifValid(v.literal(true)),

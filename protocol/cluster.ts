@@ -220,6 +220,16 @@ export interface ReplicaReport {
    *   the keys.
    */
   readonly took?: { readonly move: number; readonly epoch: Epoch; readonly version?: number }
+  /**
+   * How far the head of the new chain has come in copying the slots of a move. `bytes` is the size of the
+   * keys and values that it has. `steps` changes whenever the copy advances, also past keys that do not move.
+   */
+  readonly copied?: { readonly move: number; readonly steps: number; readonly bytes: number }
+  /**
+   * The number of the move whose copy has caught up. The head of the old chain sets it while it waits for the
+   * manager's order to give the slots up (`SlotMove.handover`).
+   */
+  readonly caughtUp?: number
 }
 
 /**

@@ -17,6 +17,8 @@ export const INVARIANTS = {
   ExactlyOnce: 'a request of a client session takes effect at most once, and a retry gets the first result',
   WriteOrder: 'writes of one client to one key take effect in the order of their calls',
   OneOwner: 'a slot belongs to exactly one chain, and no other chain serves it',
+  HandoverOnOrder:
+    'a chain gives slots up only after the manager has ordered it for a copy that has caught up',
   OneCluster: 'what belongs to one cluster never enters another one',
   ServingNeverEmpty: 'a configuration never loses its last serving member',
   TwoServeOn: 'a member is demoted for slowness only if two others go on serving',

@@ -89,6 +89,8 @@ const replicaStatusSchema = v.object({
    * of keys between chains.
    */
   holdsForeign: optional(flag),
+  /** Whether the replica has given slots up, so that their writes wait for the manager's next decision. */
+  hasGivenSlotsUp: optional(flag),
   /** Number of keys that clients may answer from their caches. */
   delegations: optional(number),
   /** The total time that writes have waited for clients to drop the written keys from their caches. */
@@ -116,9 +118,9 @@ export const diskSchema = v.object({ freeBytes: number, reserveBytes: number })
 
 /**
  * A note for operators, in which the chain manager explains what it is waiting for before it can change this
- * chain.
+ * chain. A note with `isProgress` describes work that goes well, and is not a problem.
  */
-export const chainNoteSchema = v.object({ chain: chainId, reason: text })
+export const chainNoteSchema = v.object({ chain: chainId, reason: text, isProgress: optional(flag) })
 
 export type DataServerStatus = Parsed<typeof dataServerStatusSchema>
 export const dataServerStatusSchema = v.object({

@@ -166,6 +166,8 @@ const reportSchema: Schema<ReplicaReport> = lenientObject({
   state: v.picklist(['member', 'synced', 'serving', 'left', 'yielded', 'failed']),
   suspects: v.fallback(v.nullable(anyServer), null),
   took: ifValid(lenientObject({ move: count, epoch, version: ifValid(count) })),
+  copied: ifValid(v.object({ move: count, steps: count, bytes: count })),
+  caughtUp: ifValid(count),
 })
 
 /** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
@@ -210,9 +212,13 @@ export function slotOrderFromJson(name: string, json: string): SlotOrder | null 
 const NOTES_MAX = 1000
 
 export const notesToJson = (notes: readonly ChainNote[]): string =>
-  JSON.stringify(notes.slice(0, NOTES_MAX).map(({ chain, reason }) => ({ chain, reason })))
+  JSON.stringify(
+    notes.slice(0, NOTES_MAX).map(({ chain, reason, isProgress }) => ({ chain, reason, isProgress })),
+  )
 
-const notesSchema = validItems(v.object({ chain: anyChain, reason: v.string() }))
+const notesSchema = validItems(
+  lenientObject({ chain: anyChain, reason: v.string(), isProgress: ifValid(v.boolean()) }),
+)
 
 /** Parses `/catenary/notes`, the leading manager's notes about chains. Invalid notes are skipped. */
 export const notesFromJson = (json: string): ChainNote[] => parseJson(notesSchema, json) ?? []

@@ -55,6 +55,12 @@ const SECTIONS = {
     ['coordinator/manager', 'probationMaxMs', 'the longest probation'],
     ['coordinator/manager', 'probationForgottenMs', 'the time after which an ended probation is forgotten'],
   ],
+  'A move of slots': [
+    ['coordinator', 'moveStalledMs', 'the time without progress after which it is reported as stalled'],
+    ['coordinator', 'copyDeadlineMs', 'the time without progress after which its copy is taken back'],
+    ['coordinator', 'handoverDeadlineMs', 'the time for which writes wait before it is taken back'],
+    ['coordinator', 'moveBackoffMs', 'the pause before its second attempt'],
+  ],
   'The native protocol': [
     ['protocol', 'frameBytesMax', 'the payload of a frame'],
     ['protocol', 'queueBytesMax', 'data that waits for one peer'],

@@ -51,6 +51,13 @@ const MANAGER_ROUND_MS = 250
 const LINGER_MS = 300
 /** The longest probation. It is short, so that a run does not wait long for its chains to be whole again. */
 const PROBATION_MAX_MS = 16_000
+/** The manager's times for a stalled slot move. They are short, so that many faults outlast them. */
+const moveLimits = (pace: number) => ({
+  moveStalledMs: 3_000 * pace,
+  copyDeadlineMs: 6_000 * pace,
+  handoverDeadlineMs: 3_000 * pace,
+  moveBackoffMs: 1_000 * pace,
+})
 /**
  * Delay before a store flushes to disk, in runs of the quorum protocol. That protocol truncates its log after
  * each flush. So with a short delay, a lagging member often needs entries that are already deleted, which we
@@ -406,7 +413,7 @@ export class SimCluster extends World {
         name: process.name,
         options: this.options,
         clusterId: this.clusterId,
-        limits: { lingerMs: LINGER_MS, probationMaxMs: PROBATION_MAX_MS },
+        limits: { ...moveLimits(this.shape.pace), lingerMs: LINGER_MS, probationMaxMs: PROBATION_MAX_MS },
         roundEveryMs: MANAGER_ROUND_MS * this.shape.pace,
       },
     )

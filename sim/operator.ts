@@ -1,7 +1,7 @@
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import type { DrainOrder } from '../coordinator/manager/view.ts'
-import { orderChains } from '../coordinator/manager-process/chain-orders.ts'
+import { cancelSlotOrders, orderChains } from '../coordinator/manager-process/chain-orders.ts'
 import { changeCluster } from '../coordinator/manager-process/cluster-znode.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { asChainId } from '../protocol/ids.ts'
@@ -116,6 +116,15 @@ export class SimOperator {
     const path = slotOrderPath(`order-${String(++this.#slotOrders).padStart(10, '0')}-by-hand`)
     this.#order(path, 'create', slotOrderToJson({ to: asChainId(to), slots }))
     return () => this.#order(path, 'delete')
+  }
+
+  /** Does what `catenary slots cancel` does. It is tried once. */
+  cancelSlots(): void {
+    if (this.#session === null || this.#isRecovering) return
+    this.process.kernel.scheduler.promised()
+    cancelSlotOrders(this.#session).catch((error) => {
+      if (!isCoordinatorError(error)) throw error
+    })
   }
 
   /** Orders a reset of the chain, which restarts it from whatever data this server holds. */

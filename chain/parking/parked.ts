@@ -7,6 +7,7 @@ import type { Failure } from '../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../protocol/ids.ts'
 import type { ClientRead, ClientRequest, DeferredEvent, Outbox } from '../events.ts'
 import { onRead } from '../read-path.ts'
+import { patienceMs } from '../round-trip.ts'
 import type { Replica } from '../state.ts'
 import { onWrite } from '../write-path.ts'
 
@@ -84,11 +85,20 @@ export function releaseParked(replica: Replica, out: Outbox): void {
   for (const { request, answer } of replica.parked.splice(0)) out.reply(request, answer)
 }
 
-/** Redirects all parked requests if the next configuration does not arrive in time. */
+/**
+ * Redirects the parked requests if the next configuration does not arrive in time. A read that waits for
+ * another chain's reply is not redirected with them, because that reply may be under way. It waits until that
+ * chain has been silent for as long as a neighbour that counts as failed.
+ */
 export function giveUpParked(replica: Replica, out: Outbox): void {
-  const [oldest] = replica.parked
-  if (oldest !== undefined && replica.nowMs - oldest.since >= replica.limits.stallMs / 2)
-    releaseParked(replica, out)
+  const { parked, nowMs, limits } = replica
+  if (parked.length === 0) return
+  const oldest = parked.find(({ read }) => read === undefined)
+  const isLate = oldest !== undefined && nowMs - oldest.since >= limits.stallMs / 2
+  const isOver = ({ read, since }: ParkedRequest) =>
+    read === undefined ? isLate : nowMs - since >= patienceMs(replica, limits.stallMs)
+  for (const { request, answer } of take(replica, (one) => (isOver(one) ? one : undefined)))
+    out.reply(request, answer)
 }
 
 /**

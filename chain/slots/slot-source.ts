@@ -1,7 +1,8 @@
 /**
  * Moves slots (groups of keys) away from this chain, the *source*, to another chain, the *target*. The head
- * sends the pages of keys that the target's head requests. When the target has caught up, the head appends an
- * entry that *gives up* the slots: it accepts no more writes to them.
+ * sends the pages of keys that the target's head requests. When the target has caught up, the head tells the
+ * manager. On the manager's order it appends an entry that *gives up* the slots: it accepts no more writes to
+ * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
  */
 import { lastMoveOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage, MovedItem } from '../../protocol/chain-messages.ts'
@@ -57,9 +58,23 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   const isUpToDate = page.hasAll && message.hasAll && page.upTo?.seq === replica.log.commit.seq
   // Rule: whole-before-given-up
   const hasGivenUp = given !== null
+  if (isUpToDate && given === null) replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
+  const isHeld = isUpToDate && !hasGivenUp && waitsForOrder(replica, message)
+  replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
+  if (isHeld) return
   const answer = isUpToDate && hasGivenUp ? { ...page, isLast: true, version: versionGiven(replica) } : page
   out.tellChain?.(message.chain, { server: from }, answer)
-  if (isUpToDate && given === null) giveUp(replica, out)
+}
+
+/**
+ * Whether to hold a request of a copy that has caught up, until the manager orders the handover. Usually the
+ * order comes soon, and the reply is then the last page. If it does not come, the request is repeated, and
+ * gets the changes so far. So the copy stays close behind for any time, with a few pages a second.
+ */
+function waitsForOrder({ slots, log }: Replica, { epoch, request, upTo }: SlotsRequest): boolean {
+  const held = slots.heldRequest?.message
+  const isRepeated = held?.epoch === epoch && held.request === request
+  return !isRepeated || upTo?.seq === log.commit.seq
 }
 
 /**
@@ -93,14 +108,23 @@ const lastPage = (replica: Replica, { epoch, request, after }: SlotsRequest, upT
 export function answerHeldRequest(replica: Replica, out: Outbox): void {
   const { heldRequest } = replica.slots
   if (heldRequest === null || replica.log.isDirty(GIVEN_KEY)) return
+  if (heldRequest.awaitsOrder && newestGiven(replica) === null) return
   replica.slots.heldRequest = null
   onSlotsRequest(replica, heldRequest.from, heldRequest.message, out)
 }
 
-/** Appends the entry after which this chain accepts no more writes to the slots of its move. */
-function giveUp(replica: Replica, out: Outbox): void {
+/**
+ * If the manager has ordered the handover, appends the entry after which this chain accepts no more writes to
+ * the slots of its move. The head obeys at once. If it waited for something, such as the target's next
+ * request, the manager might be long dead by then.
+ */
+export function giveUpOnOrder(replica: Replica, out: Outbox): void {
   const move = replica.config?.moving
-  if (move === undefined) return
+  if (move?.from !== replica.chain || !isHead(replica) || !replica.serving) return
+  // Rule: gives-up-by-itself
+  const isOrdered = move.handover === true
+  if (!isOrdered || newestGiven(replica) !== null) return
+  replica.slots.caughtUp = null
   const at = { epoch: replica.config?.epoch ?? replica.log.commit.epoch, seq: asSeq(replica.log.last + 1) }
   const value = recordToBytes({ move: move.number, to: move.to, slots: move.slots, at })
   const writes = [{ key: GIVEN_KEY, value, expiresAtWallMs: asMillis(0) }]

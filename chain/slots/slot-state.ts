@@ -7,11 +7,22 @@ import type { Replica } from '../state.ts'
 interface SlotWork {
   /**
    * A request for a page of keys, from the chain that takes over slots from this one. It waits for the
-   * configuration that starts the move, or for the commit of the entry that stops writes to the slots.
+   * configuration that starts the move, or for the entry that stops writes to the slots and its commit.
    */
   heldRequest: {
     readonly from: ServerId
     readonly message: Extract<ChainMessage, { type: 'slots-request' }>
+    /** Set if the copy has caught up, and the request waits for the manager to order the handover. */
+    readonly awaitsOrder?: true
+  } | null
+  /** The last time at which the chain that takes over our slots has asked with a copy that had caught up. */
+  caughtUp: { readonly move: number; readonly heardAt: Millis } | null
+  /** While this chain copies slots: the steps that this head has made, and what it has last reported. */
+  progress: {
+    readonly move: number
+    steps: number
+    report: ReplicaReport['copied']
+    reportedAt: Millis
   } | null
   /**
    * How far the chain that takes over slots in this move has copied our log. The entries after `upTo` must
@@ -69,6 +80,8 @@ declare module '../state.ts' {
 
 export const newSlotWork = (): SlotWork => ({
   heldRequest: null,
+  caughtUp: null,
+  progress: null,
   copied: null,
   pageRequest: null,
   sweep: null,

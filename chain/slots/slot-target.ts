@@ -15,6 +15,7 @@ import { endsItsWork } from '../leaving/leaving.ts'
 import { isHead, type Replica } from '../state.ts'
 import type { StoredItem } from '../store/clean-store.ts'
 import { appendAtHead, newestOf } from '../write-path.ts'
+import { countStep } from './slot-progress.ts'
 import {
   GIVEN_KEY,
   recordToBytes,
@@ -101,6 +102,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   }
   const wholeIn = page.isLast ? page.epoch : null
   if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
+  if (broughtKeys) countStep(replica)
+  const growth = growthBy(replica, page)
   const copy: SlotCopy = {
     move: move.number,
     from: move.from,
@@ -109,7 +112,8 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
     after: page.after,
     hasAll: page.hasAll,
     version: page.version,
-    keys: (state.copy?.keys ?? 0) + newKeys(replica, page),
+    keys: (state.copy?.keys ?? 0) + growth.keys,
+    bytes: (state.copy?.bytes ?? 0) + growth.bytes,
     wholeIn,
   }
   // After the last page, raise the offset between seqs and versions. Every new write must get a higher
@@ -121,17 +125,18 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
 }
 
 /**
- * Returns by how much this page of copied keys changes the number of keys, not counting internal keys. The
- * result is negative if the page deletes more keys than it adds.
+ * Returns by how much this page changes the number and the size of the copied keys. Internal keys, such as
+ * the fields of a hash, count only for the size. A result is negative if the page deletes more than it adds.
  */
-function newKeys(replica: Replica, { items }: SlotsPage): number {
-  let count = 0
+function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; bytes: number } {
+  let [keys, bytes] = [0, 0]
   for (const { key, value } of items) {
-    if (isReserved(key)) continue
-    const isHere = newestOf(replica, key) !== null
-    if (isHere !== (value !== null)) count += isHere ? -1 : 1
+    const old = newestOf(replica, key)
+    if (old !== null) bytes -= key.length + old.value.length
+    if (value !== null) bytes += key.length + value.length
+    if (!isReserved(key)) keys += Number(value !== null) - Number(old !== null)
   }
-  return count
+  return { keys, bytes }
 }
 
 /**
@@ -184,6 +189,7 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
     return slot !== null && !rangesHave(owned, slot)
   }
   const { gone, upTo } = search(replica, sweep.upTo, log.last === sweep.last, isForeign)
+  countStep(replica) // the next copy to this chain waits for the cleanup, which may take long
   const own = log.last + 1 + newestShift(replica)
   const deletes = gone.map(({ key, version }) => ({
     key,

@@ -3,6 +3,7 @@ import type { ReplicaStatus } from '../../protocol/status.ts'
 import { hasBackgroundWork } from '../background/background.ts'
 import { roleOf } from '../configuration.ts'
 import { unreadableText } from '../recovery/unreadable.ts'
+import { newestGiven } from '../slots/slot-owner.ts'
 import { foreignKeys } from '../slots/slot-target.ts'
 import { isLeaseValid, type Replica } from '../state.ts'
 
@@ -25,6 +26,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     dirty: log.dirtyCount,
     keys: replica.store.keyCount - foreign.copied,
     holdsForeign: foreign.any,
+    hasGivenSlotsUp: newestGiven(replica) !== null,
     sessions: replica.store.sessionCount,
     isLeaseValid: isLeaseValid(replica),
     leaseMs: Math.max(0, Math.round(replica.leaseUntil - replica.nowMs)),

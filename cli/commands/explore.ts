@@ -38,6 +38,8 @@ const options = {
     'move: connections that a client loses; its old try may still arrive',
   ),
   'power-cuts': numberOr(0, 'move: power cuts of a whole chain that does not sync its writes'),
+  cancels: numberOr(0, 'move: moves that the manager takes back, at any moment'),
+  cuts: numberOr(0, 'move: cuts between the two chains, which stall a move until it is taken back'),
   entries: numberOr(RAFT_SCOPE.entries, 'raft: commands that are proposed'),
   campaigns: numberOr(RAFT_SCOPE.campaigns, 'raft: elections that are called'),
   heartbeats: numberOr(RAFT_SCOPE.heartbeats, 'raft: rounds of heartbeats'),
@@ -65,7 +67,7 @@ const CHAIN_AND_MOVE_OPTIONS = ['members', 'writes', 'reads', 'crashes', 'hasty'
  */
 const SCOPE_OPTIONS: Readonly<Record<Arguments['what'], readonly (keyof typeof options)[]>> = {
   chain: [...CHAIN_AND_MOVE_OPTIONS, 'joins', 'rotations', 'partitions', 'restarts', 'snapshots', 'holds'],
-  move: [...CHAIN_AND_MOVE_OPTIONS, 'targets', 'moves', 'retries', 'power-cuts'],
+  move: [...CHAIN_AND_MOVE_OPTIONS, 'targets', 'moves', 'retries', 'power-cuts', 'cancels', 'cuts'],
   raft: ['members', 'crashes', 'entries', 'campaigns', 'heartbeats', 'network'],
 }
 
@@ -151,6 +153,8 @@ const moveScope = (argv: Arguments) => ({
   members: wholeWithin(argv.members ?? MOVE_SCOPE.members, '--members', 1, 4),
   targets: wholeWithin(argv.targets, '--targets', 1, 4),
   moves: wholeWithin(argv.moves, '--moves', 1, 3),
+  cancels: wholeWithin(argv.cancels, '--cancels', 0, 3),
+  cuts: wholeWithin(argv.cuts, '--cuts', 0, 3),
   writes: wholeWithin(argv.writes ?? MOVE_SCOPE.writes, '--writes', 0, 4),
   reads: wholeWithin(argv.reads ?? MOVE_SCOPE.reads, '--reads', 0, 9),
   retries: wholeWithin(argv.retries, '--retries', 0, 9),

@@ -3,7 +3,7 @@ import type { LiveHealth } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster-status.ts'
 import { command } from '../command.ts'
 import { lookAtAll } from '../health/look.ts'
-import { type Findings, problemsOf } from '../health/problems.ts'
+import { type Findings, problemsOf, progressOf } from '../health/problems.ts'
 import { coordinatorOption } from '../options.ts'
 import { say, sayJson, table } from '../output.ts'
 import { jsonOption, serversOf, storeOptions } from '../store.ts'
@@ -30,7 +30,9 @@ export const healthCommand = command({
     const findings = await lookAtAll(args, await serversOrErrors(args))
     const problems = problemsOf(findings)
     if (problems.length > 0) process.exitCode = 1
-    if (args.json) sayJson({ healthy: problems.length === 0, problems, processes: rowsOf(findings) })
+    const progress = progressOf(findings)
+    if (args.json)
+      sayJson({ healthy: problems.length === 0, problems, progress, processes: rowsOf(findings) })
     else say(healthText(findings, problems))
   },
 })
@@ -92,6 +94,7 @@ const cellsOf = (findings: Findings) =>
 export function healthText(findings: Findings, problems: readonly string[]): string {
   return [
     table(HEAD, cellsOf(findings)),
+    ...progressOf(findings),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,
   ].join('\n')

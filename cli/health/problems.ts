@@ -38,7 +38,7 @@ export function problemsOf(findings: Findings): string[] {
   return [
     ...coordinatorProblems(findings),
     ...silentServers(findings),
-    ...notesOf(servers).map(({ reason }) => reason),
+    ...notesOf(servers).flatMap(({ reason, isProgress }) => (isProgress ? [] : reason)),
     ...alarmsOf(chains, servers),
     ...versionProblems(findings),
     ...chains.flatMap(chainProblems),
@@ -47,6 +47,10 @@ export function problemsOf(findings: Findings): string[] {
     ...certificateProblems(findings),
   ]
 }
+
+/** Returns one sentence for each piece of work that goes well, such as a move of slots. */
+export const progressOf = ({ servers }: Findings): string[] =>
+  notesOf(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
 
 /**
  * Reports members of chains that do not answer. A server that was replaced or removed is not reported, even

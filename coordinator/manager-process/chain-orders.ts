@@ -1,5 +1,6 @@
 /** Writes an operator's orders to add or remove chains and to move slots. The manager carries them out. */
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type ClusterOptions, isWanted } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { chainPath, PATHS, slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
@@ -45,6 +46,45 @@ export async function orderChains(client: CoordinatorClient, count: number): Pro
     return { chainCount, unwantedChains: chainIds(chainCount).filter((chain) => !chosen.includes(chain)) }
   })
   return chosen
+}
+
+/** What `cancelSlotOrders` has changed. */
+interface Cancelled {
+  /** The names of the orders that were deleted. */
+  orders: readonly string[]
+  /** The chains that are no longer being removed. */
+  kept: readonly ChainId[]
+}
+
+/**
+ * Deletes all orders to move slots, so that the manager takes the present move back. It also ends the removal
+ * of chains that still have slots, because the manager would move those slots without an order.
+ *
+ * This is one transaction with a change of the cluster's znode, whose version every write of a manager
+ * checks. So no manager with an older view can end the move afterwards.
+ */
+export async function cancelSlotOrders(client: CoordinatorClient): Promise<Cancelled> {
+  await client.ensurePath(PATHS.slotOrders)
+  const cancelled: Cancelled = { orders: [], kept: [] }
+  try {
+    await changeCluster(client, async ({ unwantedChains = [] }, steps) => {
+      cancelled.orders = [...(await client.getChildren(PATHS.slotOrders))].sort()
+      for (const name of cancelled.orders) steps.push({ type: 'delete', path: slotOrderPath(name) })
+      cancelled.kept = []
+      for (const chain of unwantedChains) {
+        const znode = await readChain(client, chain)
+        if (!znode?.config?.slots.length) continue
+        cancelled.kept = [...cancelled.kept, chain]
+        steps.push({ type: 'check', path: chainPath(chain), version: znode.dataVersion })
+      }
+      if (cancelled.kept.length === 0) return {}
+      return { unwantedChains: unwantedChains.filter((chain) => !cancelled.kept.includes(chain)) }
+    })
+    return cancelled
+  } catch (error) {
+    if (!isCoordinatorError(error, 'NO_NODE') || cancelled.orders.length === 0) throw error
+    return await cancelSlotOrders(client) // the manager has just carried out one of the orders
+  }
 }
 
 /**

@@ -27,6 +27,7 @@ import { isAtRest } from '../manager/rest.ts'
 import {
   type ChainNote,
   type ManagerView,
+  type MoveNote,
   newPlannerState,
   type Plan,
   type PlannerState,
@@ -132,6 +133,7 @@ export class ManagerLoop implements Manager {
   #waiting: readonly ChainNote[] = []
   #misplaced: readonly ChainNote[] = []
   #demoted: readonly ChainNote[] = []
+  #move: MoveNote | null = null
   #lastChange: string | null = null
   #problem: string | null = null
   #changes = 0
@@ -170,6 +172,7 @@ export class ManagerLoop implements Manager {
       waiting: this.#waiting,
       misplaced: this.#misplaced,
       demoted: this.#demoted,
+      move: this.#move,
       lastChange: this.#lastChange,
       changes: this.#changes,
     }
@@ -248,6 +251,7 @@ export class ManagerLoop implements Manager {
       this.#waiting = []
       this.#misplaced = []
       this.#demoted = []
+      this.#move = null
       if (this.#hostLeadsIn !== null) await term.candidacy.claim(this.#hostLeadsIn)
       return 'something changes' // a watch fires when the manager ahead of us in the election leaves
     }
@@ -381,6 +385,8 @@ export class ManagerLoop implements Manager {
     const view = { ...tree, options: cluster.options, nowMs, electedAtMs: asMillis(office.electedAtMs) }
     const next = plan(view, office.state)
     this.#tell(next)
+    this.#move = next.move
+    const progress = next.move?.isStalled === false ? [{ ...next.move, isProgress: true }] : []
     this.#pace.isUrgent =
       next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
@@ -390,7 +396,7 @@ export class ManagerLoop implements Manager {
       ...next.doneOrders.map((order) => this.#endOrder(order)),
       ...next.endedMoves.map((ended) => this.#endMove(ended)),
       next.isBalanced ? this.#endBalance() : DONE,
-      this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted]),
+      this.#writeNotes(term, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
       this.#writeProbations(view, next),
     ])
     return isAtRest(view, office.state, next) && !term.mirror.isStale ? 'something changes' : 'time passes'

@@ -39,6 +39,16 @@ export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
     'Running servers that were demoted from a chain and may not return yet; /status says why',
     ({ demoted }) => demoted.length,
   ),
+  gaugeOf(
+    'catenary_manager_move_copied_bytes',
+    'Keys and values that the present move of slots has copied; 0 if no slots move',
+    ({ move }) => move?.copiedBytes ?? 0,
+  ),
+  gaugeOf(
+    'catenary_manager_move_stalled',
+    '1 while a move of slots makes no progress, or waits for its next attempt',
+    ({ move }) => (move?.isStalled ? 1 : 0),
+  ),
 ]
 
 export const managerMetrics = (look: () => ManagerView): MetricPage<ManagerView> =>

@@ -19,6 +19,10 @@ export const managerStatusSchema = v.object({
   misplaced: v.array(chainNoteSchema),
   /** The running servers that are on probation, each with the evidence for its demotion. */
   demoted: v.optional(v.array(chainNoteSchema), []),
+  /** The move of slots that is under way, if there is one. */
+  move: v.exactOptional(
+    v.nullable(v.object({ reason: v.string(), copiedBytes: v.number(), isStalled: v.boolean() })),
+  ),
   /** The reason for the last configuration that this manager wrote. */
   lastChange: v.nullable(v.string()),
   changes: v.number(),

@@ -48,6 +48,12 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
   }
   checkDropped(view, proposal, before)
   checkSlots(view, proposal, before)
+  if (after.moving?.handover && !before.moving?.handover) {
+    const isCaughtUp = reports.some(
+      ({ epoch, caughtUp }) => epoch === before.epoch && caughtUp === after.moving?.number,
+    )
+    invariant('HandoverOnOrder', isCaughtUp, () => `the copy has not caught up: ${story(proposal)}`)
+  }
 }
 
 /**

@@ -71,6 +71,17 @@ export interface PlannerLimits {
    * configurations. Without the pause, the same requests could be delayed by two moves in a row.
    */
   readonly betweenMovesMs: number
+  /** A move of hash slots that has made no progress for this long is reported as stalled. */
+  readonly moveStalledMs: number
+  /** A move of hash slots is taken back if its copy has made no progress for this long. */
+  readonly copyDeadlineMs: number
+  /**
+   * A move of hash slots is taken back if it has not ended this long after the order to give the slots up.
+   * Their writes wait meanwhile, so the value is below a client's default timeout.
+   */
+  readonly handoverDeadlineMs: number
+  /** Pause before a move that was taken back as stalled begins again. */
+  readonly moveBackoffMs: number
   /** The newest protocol version that the manager knows. No chain gets a newer one. */
   readonly protocolVersionMax: number
 }
@@ -96,5 +107,9 @@ export const PLANNER_LIMITS: PlannerLimits = {
   joinsPerServerMax: 8,
   lingerMs: 10_000,
   betweenMovesMs: 200,
+  moveStalledMs: 10_000,
+  copyDeadlineMs: 60_000,
+  handoverDeadlineMs: 5_000,
+  moveBackoffMs: 30_000,
   protocolVersionMax: VERSIONS.newest,
 }

@@ -13,6 +13,7 @@ import { isBalancing, isSteady, nextMove, rotationBackoffNote } from './balance.
 import { type ChainCase, type Change, join } from './chain-case.ts'
 import { nextChange } from './chain-rules.ts'
 import { observe } from './memory.ts'
+import { isMoveOverdue, moveNoteOf, pauseNoteOf, watchMove } from './move-watch.ts'
 import {
   chainIds,
   couldBeSpreadBetter,
@@ -36,6 +37,7 @@ import {
   isOfOtherCluster,
   isOutdated,
   type ManagerView,
+  type MoveNote,
   newestSeen,
   newPlannerState,
   type Plan,
@@ -64,6 +66,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
     waiting: [],
     misplaced: [],
     refusedResets: [],
+    move: null,
     doneOrders: [],
     endedMoves: [],
     isBalanced: false,
@@ -124,9 +127,17 @@ function planBalance(view: ManagerView, state: PlannerState, load: Load, draft: 
  * changes one of the two chains, because both changes would write the same znode.
  */
 function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
-  const { proposal, waiting, done } = planSlots(view)
+  watchMove(view, state)
+  const { proposal, waiting, done } = planSlots(view, isMoveOverdue(state))
   draft.doneOrders.push(...done)
   if (waiting !== null) draft.waiting.push(waiting)
+  const next = proposal?.step === 'begin-move' ? proposal.config.moving : undefined
+  const pause = next === undefined ? null : pauseNoteOf(view, state, next)
+  draft.move = pause ?? moveNoteOf(state)
+  if (draft.move?.isStalled) draft.waiting.push({ chain: draft.move.chain, reason: draft.move.reason })
+  if (pause !== null) return
+  // The operator has cancelled all orders, so a new order need not wait.
+  if (draft.move === null && proposal === null && waiting === null) state.moveBackoff = null
   const chains = [proposal?.chain, proposal?.pair?.chain]
   if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
   if (proposal.step === 'begin-move' && isInGrace(view, state)) return
@@ -134,7 +145,8 @@ function planMoves(view: ManagerView, state: PlannerState, draft: Draft): void {
   if (proposal.config.yielding || proposal.pair?.config.yielding) return
   if (proposal.step === 'end-move') state.moveEndedMs = view.nowMs
   if (proposal.step === 'begin-move' && view.nowMs - state.moveEndedMs < state.limits.betweenMovesMs) {
-    draft.waiting.push({ chain: proposal.chain, reason: 'clients are still learning of the last move' })
+    const reason = 'clients are still learning of the last move of slots'
+    draft.move = { chain: proposal.chain, reason, copiedBytes: 0, isStalled: false }
     return
   }
   checkProposal(view, proposal)
@@ -173,6 +185,7 @@ interface Draft {
   readonly waiting: ChainNote[]
   readonly misplaced: ChainNote[]
   readonly refusedResets: ChainNote[]
+  move: MoveNote | null
   readonly doneOrders: SlotOrder[]
   readonly endedMoves: ChainNote[]
   isBalanced: boolean

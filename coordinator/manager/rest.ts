@@ -7,12 +7,12 @@ import { isInGrace, type ManagerView, type Plan, type PlannerState } from './vie
 export function isAtRest(
   view: ManagerView,
   { hearings, drags, backoffs, rotationBackoffs, limits }: PlannerState,
-  { proposals, waiting, demoted, refusedResets, doneOrders, endedMoves, isBalanced }: Plan,
+  { proposals, waiting, demoted, refusedResets, doneOrders, endedMoves, isBalanced, move }: Plan,
 ): boolean {
   const isBusy = [proposals, waiting, demoted, refusedResets, doneOrders, endedMoves].some(
     ({ length }) => length > 0,
   )
-  if (isBusy || isBalanced) return false
+  if (isBusy || isBalanced || move !== null) return false
   return (
     !isInGrace(view, { limits }) && hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
   )

@@ -1,23 +1,19 @@
 /**
  * Moves slots between chains, as operators have ordered (ARCHITECTURE §3.4). The chains copy the keys
- * themselves. The planner only starts and ends a move. Each time it writes the configurations of both chains
- * in one transaction, so a slot always belongs to exactly one chain.
+ * themselves. The planner begins a move, orders the handover, and ends the move or takes it back. To begin
+ * and to end, it writes the configurations of both chains in one transaction, so a slot always belongs to
+ * exactly one chain.
  */
 
-import { type ChainConfig, lastMoveOf, type SlotMove } from '../../protocol/chain-config.ts'
+import { type ChainConfig, headOf, lastMoveOf, type SlotMove } from '../../protocol/chain-config.ts'
 import { isWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { PROTOCOLS, supports } from '../../protocol/replication.ts'
-import {
-  commonRanges,
-  joinRanges,
-  rangesHaveAll,
-  rangesText,
-  rangesWithout,
-  slotsIn,
-} from '../../protocol/slots.ts'
+import { commonRanges, joinRanges, rangesHaveAll, rangesWithout, slotsIn } from '../../protocol/slots.ts'
+import { storyOf } from './move-watch.ts'
 import {
   type ChainNote,
+  isLive,
   type ManagerView,
   type Proposal,
   type ProposalStep,
@@ -40,14 +36,18 @@ interface Known {
   readonly expectedVersion: number
 }
 
-/** Plans the next step of moving hash slots between chains. Only one move runs at a time. */
-export function planSlots(view: ManagerView): SlotPlan {
+/**
+ * Plans the next step of moving hash slots between chains. Only one move runs at a time.
+ *
+ * @param isOverdue - whether the present move has stalled until its deadline (`move-watch.ts`).
+ */
+export function planSlots(view: ManagerView, isOverdue: boolean): SlotPlan {
   const chains = new Map<ChainId, Known>()
   for (const [chain, { config, dataVersion }] of view.chains)
     if (config !== null) chains.set(chain, { config, expectedVersion: dataVersion })
   const moves = [...chains.values()].flatMap(({ config }) => config.moving ?? [])
   const [move] = moves.sort((a, b) => a.number - b.number)
-  return move === undefined ? beginNext(view, chains) : goOn(view, chains, move)
+  return move === undefined ? beginNext(view, chains) : goOn(view, chains, move, isOverdue)
 }
 
 const waits = (chain: ChainId, reason: string): SlotPlan => ({
@@ -120,10 +120,12 @@ function whoLags(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, last: n
   return null
 }
 
-const storyOf = ({ number, from, to, slots }: SlotMove): string =>
-  `move ${number}: slots ${rangesText(slots)} go from ${from} to ${to}`
-
-function goOn(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, move: SlotMove): SlotPlan {
+function goOn(
+  view: ManagerView,
+  chains: ReadonlyMap<ChainId, Known>,
+  move: SlotMove,
+  isOverdue: boolean,
+): SlotPlan {
   const [from, to] = [chains.get(move.from), chains.get(move.to)]
   if (from === undefined || to === undefined)
     return waits(move.to, `${storyOf(move)}, and one of the two has no configuration`)
@@ -133,9 +135,11 @@ function goOn(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, move: Slot
     [...(view.slotOrders ?? []), ...leftBehind(view, chains)].some(
       (order) => order.to === move.to && rangesHaveAll(order.slots, move.slots),
     )
+  // Rule: stalled-move-stays
+  const ifUnfinished = isOverdue ? 'cancel' : null
   const decision =
-    decided ?? (isOrdered ? (isWhole(view, from.config, to.config, move) ? 'end' : null) : 'cancel')
-  if (decision === null) return waits(move.to, `${storyOf(move)}: ${move.to} copies the keys`)
+    decided ?? (isOrdered ? (isWhole(view, from.config, to.config, move) ? 'end' : ifUnfinished) : 'cancel')
+  if (decision === null) return { proposal: handover(view, from, to.config, move), waiting: null, done: [] }
   const isEnd = decision === 'end'
   const fromSlots = rangesWithout(from.config.slots, move.slots)
   const toSlots = rangesWithout(to.config.slots, move.slots)
@@ -151,9 +155,35 @@ function goOn(view: ManagerView, chains: ReadonlyMap<ChainId, Known>, move: Slot
     isEnd ? 'end-move' : 'cancel-move',
     isEnd
       ? `${storyOf(move)}: ${move.to} has them now`
-      : `${storyOf(move)}: given up, ${move.from} keeps them`,
+      : `${storyOf(move)}: taken back${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`,
   )
   return { proposal, waiting: null, done: [] }
+}
+
+/**
+ * Returns the order to the old chain to give the slots up, if it is time for that. Writes of the slots wait
+ * from then on, so the move must be able to end soon: the copy has caught up, and no member of either chain
+ * is about to change.
+ */
+function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMove): Proposal | null {
+  const { config, expectedVersion } = from
+  const { chain, epoch, moving, members } = config
+  const head = headOf(config)
+  if (moving?.handover || head === null) return null
+  // Rule: handover-before-caught-up
+  const isCaughtUp =
+    validReport(view.chains.get(chain)?.reports ?? [], config, head)?.caughtUp === move.number
+  const areReady = [...members, ...to.members].every(
+    (one) => one.serving && !one.leaving && isLive(view, one),
+  )
+  if (!isCaughtUp || !areReady) return null
+  return {
+    chain,
+    config: { ...config, epoch: asEpoch(epoch + 1), moving: { ...move, handover: true } },
+    expectedVersion,
+    step: 'hand-over',
+    reason: `${storyOf(move)}: the copy has caught up, so ${chain} is to give them up`,
+  }
 }
 
 /**

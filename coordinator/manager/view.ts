@@ -1,4 +1,4 @@
-import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
@@ -103,6 +103,7 @@ export type ProposalStep =
   | 'return'
   | 'reset'
   | 'begin-move'
+  | 'hand-over'
   | 'end-move'
   | 'cancel-move'
   | 'remove'
@@ -129,6 +130,14 @@ export interface Proposal extends ConfigWrite {
 export interface ChainNote {
   readonly chain: ChainId
   readonly reason: string
+  /** True if the note describes work that goes well, and is not a problem. */
+  readonly isProgress?: boolean
+}
+
+/** The state of the slot move that is under way, or that is the next to begin. */
+export interface MoveNote extends ChainNote {
+  readonly copiedBytes: number
+  readonly isStalled: boolean
 }
 
 export interface Plan {
@@ -147,6 +156,8 @@ export interface Plan {
    * deleted, so that the orders are not obeyed later.
    */
   readonly refusedResets: readonly ChainNote[]
+  /** The present slot move, if there is one. A stalled move is also among `waiting`. */
+  readonly move: MoveNote | null
   /** Orders to move slots that have been carried out: their znodes are to be deleted. */
   readonly doneOrders: readonly SlotOrder[]
   /**
@@ -188,6 +199,26 @@ export interface TimedProbation {
   hasLeft: boolean
 }
 
+/** What the manager has seen of the slot move that is under way. */
+export interface MoveWatch {
+  move: SlotMove
+  /** The newest `steps` that the head of the new chain has reported, or 0. */
+  steps: number
+  copiedBytes: number
+  /** How long the manager has watched the move without seeing progress. */
+  idleMs: number
+  seenAtMs: number
+}
+
+/** The pause after a slot move that was taken back as stalled. */
+interface MoveBackoff {
+  readonly move: SlotMove
+  /** How many moves in a row between these two chains were taken back. */
+  readonly attempts: number
+  readonly pauseMs: number
+  readonly untilMs: number
+}
+
 /**
  * What a manager remembers from one plan to the next, mostly timers. Losing it is harmless: the timers start
  * again.
@@ -201,6 +232,8 @@ export interface PlannerState {
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** When this manager last proposed to end a move of slots. */
   moveEndedMs: number
+  moveWatch: MoveWatch | null
+  moveBackoff: MoveBackoff | null
   /** Since when each chain has had a member whose session has ended. */
   readonly missingSinceMs: Map<ChainId, number>
   /** Since when each chain that is to be removed has had no slots. */
@@ -234,6 +267,8 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   limits: { ...PLANNER_LIMITS, ...limits },
   gathering: null,
   moveEndedMs: Number.NEGATIVE_INFINITY,
+  moveWatch: null,
+  moveBackoff: null,
   missingSinceMs: new Map(),
   emptySinceMs: new Map(),
   hearings: new Map(),

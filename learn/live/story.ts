@@ -93,7 +93,10 @@ function slotChanges(old: LiveChain | undefined, { chain, slots, moving }: LiveC
   const lines: Line[] = []
   if (rangesText(old?.slots ?? []) !== rangesText(slots))
     lines.push(good(`${chain} now owns ${slots.length === 0 ? 'no slots' : `slots ${rangesText(slots)}`}`))
-  if (moving?.from === chain && JSON.stringify(moving) !== JSON.stringify(old?.moving))
+  if (
+    moving?.from === chain &&
+    JSON.stringify([moving.to, moving.slots]) !== JSON.stringify([old?.moving?.to, old?.moving?.slots])
+  )
     lines.push(plain(`slots ${rangesText(moving.slots)} begin to move from ${chain} to ${moving.to}`))
   return lines
 }

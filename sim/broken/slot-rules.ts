@@ -96,6 +96,18 @@ export const SLOT_RULES = {
     rule: 'each page of slots is taken once, and only while they move',
     mutant: { change: takingAnyPage, noticed: { exploring: '--targets 1 --writes 0 --hasty 1' } },
   },
+  'gives-up-by-itself': {
+    rule: 'a head gives slots up only when the manager orders it',
+    mutant: { change: whenCaughtUp, noticed: { seed: 5, faults: FAULTS } },
+  },
+  'handover-before-caught-up': {
+    rule: 'the manager orders the handover of slots only when their copy has caught up',
+    mutant: { change: () => true, noticed: { exploring: `${ALONE} --writes 0` } },
+  },
+  'stalled-move-stays': {
+    rule: 'the manager takes a move back that has stalled',
+    mutant: { change: () => null, noticed: { exploring: `${ALONE} --writes 0 --cuts 1` } },
+  },
   'retry-elsewhere': {
     rule: 'a write in doubt goes to the new chain only once the old one has refused it',
     mutant: { change: () => false, noticed: { exploring: ALONE } },
@@ -119,6 +131,10 @@ export const SLOT_RULES = {
  */
 function orGivingUp(isUntouched: () => boolean, { log }: Replica): boolean {
   return isUntouched() || log.isDirty(GIVEN_KEY)
+}
+
+function whenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boolean {
+  return isOrdered() || slots.caughtUp?.move === config?.moving?.number
 }
 
 function orToCome(ownsKeys: () => boolean, replica: Replica, { command }: ClientRequest): boolean {

@@ -125,6 +125,8 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'slot-moves': [1_000, 12_000],
   'scale-chains': [3_000, 20_000],
   'crash-in-move': [1_500, 10_000],
+  'outage-in-move': [4_000, 20_000],
+  'cut-in-move': [1_500, 10_000],
   'session-timeout': [1_000, 10_000],
   'client-crash': [4_000, 40_000],
   'client-burst': [3_000, 30_000],
@@ -390,6 +392,8 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     afterMs: forMs(context, 1, 200),
     downMs: forMs(context, 5, 8_000),
   }),
+  'outage-in-move': (context) => inMove(context, 'outage', forMs(context, 1_000, 15_000)),
+  'cut-in-move': (context) => inMove(context, 'cut', forMs(context, 500, 15_000)),
   'session-timeout': ({ rng }) => ({
     type: 'session-timeout',
     ms: rng.pick([500, 1_000, 2_000, 4_000, 6_000]),
@@ -426,6 +430,13 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
 }
+
+const inMove = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fault => ({
+  type: 'in-move',
+  what,
+  stage: rng.pick(['copy', 'handover'] as const),
+  forMs,
+})
 
 function moveHead({ rng, chains, servers }: DrawContext): Fault {
   const chain = rng.pick(chains)

@@ -12,7 +12,7 @@ import {
   type PartitionShape,
   type Target,
 } from './plan.ts'
-import { allServersAreThere, leaderOf, mayLose, resolve } from './targets.ts'
+import { allServersAreThere, headsInMove, leaderOf, mayLose, resolve } from './targets.ts'
 
 /** Interval at which the simulated operator checks whether a disk may be wiped. */
 const OPERATOR_MS = 200
@@ -214,6 +214,8 @@ export class Nemesis {
         const takeBack = this.#cluster.moveSlots(fault)
         return this.#after(fault.forMs, takeBack)
       }
+      case 'in-move':
+        return this.#inMove(fault, ASKER_WITHIN_MS)
       case 'client-crash':
         return this.#crashAll([this.#client(fault.client)], [fault.downMs])
       case 'client-burst': {
@@ -223,6 +225,21 @@ export class Nemesis {
       }
       default:
         return this.#toOne(fault)
+    }
+  }
+
+  #inMove(fault: Extract<Fault, { type: 'in-move' }>, leftMs: number): void {
+    const { what, stage, forMs } = fault
+    const heads = headsInMove(this.#cluster, stage)
+    if (heads === null) {
+      // A handover may last only a few milliseconds, so look for it more often while slots move.
+      const everyMs = headsInMove(this.#cluster, 'copy') === null ? AMBUSH_MS : 2 * ASKER_MS
+      if (leftMs > 0) this.#after(everyMs, () => this.#inMove(fault, leftMs - everyMs))
+    } else if (what === 'outage') this.#coordinatorOutage(forMs)
+    else if (heads[0] !== heads[1]) {
+      const pairs = bothWays(...heads)
+      this.#links.cut(pairs)
+      this.#after(forMs, () => this.#links.restore(pairs))
     }
   }
 

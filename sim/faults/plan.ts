@@ -112,6 +112,14 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('scale-chains'), chains: positive }),
   // Waits until some process has the target's role, and crashes it `afterMs` later.
   v.object({ type: v.literal('ambush'), target, afterMs: amount, downMs: amount }),
+  // Waits until a slot move is in this stage. Then all coordinators die, or the link between the heads of the
+  // two chains is cut.
+  v.object({
+    type: v.literal('in-move'),
+    what: v.picklist(['outage', 'cut']),
+    stage: v.picklist(['copy', 'handover']),
+    forMs: amount,
+  }),
   // Makes the target the head of the chain, if it is a member. During that change, the old head may be cut
   // off from everything except clients, and a process may crash.
   v.object({

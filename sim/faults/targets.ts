@@ -41,6 +41,14 @@ function moverOf(cluster: FaultTarget, part: 'manager' | 'from' | 'to'): string 
   return part === 'manager' ? cluster.manager() : resolve(cluster, { role: 'head', chain: move[part] })
 }
 
+/** Returns the heads of the old and the new chain, if a slot move is in this stage. */
+export function headsInMove(cluster: FaultTarget, stage: 'copy' | 'handover'): [string, string] | null {
+  const moves = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
+  if (moves.some(({ handover }) => handover) !== (stage === 'handover')) return null
+  const [from, to] = [moverOf(cluster, 'from'), moverOf(cluster, 'to')]
+  return from === null || to === null ? null : [from, to]
+}
+
 /** The leader of the highest term. An older leader that was cut off may still believe that it leads. */
 export function leaderOf({ coordinators }: ClusterView): string | null {
   let best: { readonly name: string; readonly term: number } | null = null

@@ -33,7 +33,7 @@ function seedMany(head: LoneHead, prefix: string, expiresAt: number): void {
 function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead] {
   const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
   seed(source)
-  source.configure({ moving: MOVE })
+  source.configure({ moving: { ...MOVE, handover: true } })
   target.configure({ moving: MOVE, slots: [] })
   for (let page = 0; page < 100 && target.replica.slots.kept === null; page++) {
     source.hear(target)

@@ -69,8 +69,12 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
       step(replica, event, out)
       step(replica, { type: 'flush' }, out)
     },
-    hear(other: { told: ChainMessage[] }) {
+    /** Receives the other head's messages. Then a manager orders the handover, if it is time for that. */
+    hear(other: { told: ChainMessage[] }, hasManager = true) {
       for (const message of other.told.splice(0)) iterate({ type: 'message', from: self, message })
+      if (!hasManager || replica.lastReport?.caughtUp === undefined) return
+      configure(2, { moving: { ...MOVE, handover: true } })
+      iterate({ type: 'flush' })
     },
     /** Returns the answer, or `undefined` if the read waits. */
     read(keys: Key[], type: 'strong' | 'eventual' = 'strong') {
@@ -138,6 +142,39 @@ test('the copying ends although every answer comes after its request was repeate
   expect(target.replica.slots.kept).not.toBeNull()
 })
 
+test('HandoverOnOrder: without a manager, the copy follows the writes at the pace of the retries', () => {
+  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const talk = (ms: number) => {
+    for (const { iterate } of [source, target])
+      iterate({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
+    source.increment(1)
+    source.hear(target, false)
+    target.hear(source)
+  }
+  for (let i = 0; i < 5; i++) talk(0)
+  const { last } = target.replica.log
+  for (let ms = 50; ms <= 1000; ms += 50) talk(ms)
+  expect(target.replica.log.last - last).toBe(4)
+  expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
+  expect([source.replica.store.get(GIVEN_KEY), source.replica.lastReport?.caughtUp]).toEqual([null, 1])
+  source.iterate({ type: 'clock', nowMs: asMillis(5000), wallMs: asMillis(0) })
+  source.iterate({ type: 'tick' })
+  expect(source.replica.lastReport?.caughtUp).toBeUndefined() // the other head has fallen silent
+})
+
+test('the new head reports the bytes that it has copied, but not after each page', () => {
+  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  for (let i = 1000; i < 3000; i++) source.increment(1, asKey(`{k}${i}`))
+  const reportedAt = (ms: number) => {
+    source.hear(target)
+    target.hear(source)
+    target.iterate({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
+    target.iterate({ type: 'tick' })
+    return target.replica.lastReport?.copied?.bytes
+  }
+  expect([1000, 2000, 3000, 4000].map(reportedAt)).toEqual([undefined, 1024 * 8, 1024 * 8, 2000 * 8])
+})
+
 test('a late page of a move that was taken back does not count for the next move', () => {
   const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
   source.increment(1)
@@ -199,7 +236,7 @@ test('without sync, both chains report a move only when their stores are on the 
   for (const { replica, iterate } of [source, target]) {
     expect(replica.lastReport?.took).toBeUndefined()
     iterate({ type: 'store-flushed' })
-    expect(replica.lastReport?.took).toMatchObject({ move: 1, epoch: 1 })
+    expect(replica.lastReport?.took).toMatchObject({ move: 1, epoch: 2 })
   }
 })
 
@@ -254,6 +291,19 @@ test('a query that was lost is repeated at a tick, and its answer counts althoug
   source.iterate({ type: 'tick' })
   talk()
   expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
+})
+
+test('a read whose query is under way is not redirected with the writes that have waited for too long', () => {
+  const { source, target } = copied()
+  source.increment(1)
+  source.iterate({ type: 'clock', nowMs: asMillis(1400), wallMs: asMillis(0) })
+  source.iterate({ type: 'lease', untilMs: asMillis(5000) })
+  source.read([key])
+  target.hear(source)
+  source.iterate({ type: 'clock', nowMs: asMillis(2200), wallMs: asMillis(0) })
+  source.iterate({ type: 'tick' })
+  source.hear(target)
+  expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }, { values: [{ version: 1 }] }])
 })
 
 test('reads that wait for the new chain count towards the limit of waiting reads', () => {

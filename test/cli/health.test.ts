@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { chainsOf } from '../../cli/cluster-status.ts'
 import { healthText } from '../../cli/commands/health.ts'
-import { type Findings, problemsOf, type SeenCoordinator } from '../../cli/health/problems.ts'
+import { type Findings, problemsOf, progressOf, type SeenCoordinator } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
@@ -111,4 +111,11 @@ test.each<[string, Findings, RegExp]>([
   ],
 ])('%s is told, with what to do', (_, findings, problem) => {
   expect(problemsOf(findings)).toContainEqual(expect.stringMatching(problem))
+})
+
+test('a move of slots that goes well is shown, and is no problem', () => {
+  const notes = [{ chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }]
+  const findings = seen([answer('n1', { managerNotes: { zxid: 1, notes } })])
+  expect(progressOf(findings)).toEqual(['c1 has copied 4096 bytes'])
+  expect(problemsOf(findings)).not.toContain('c1 has copied 4096 bytes')
 })

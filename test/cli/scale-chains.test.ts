@@ -2,9 +2,12 @@
  * Tests the limits of `catenary scale --chains`. The command stores an order for the chain manager. No
  * manager runs here, so the orders are never carried out.
  */
+
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
+import { slotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
 import { ensureFolders } from '../../coordinator/manager-process/cluster-znode.ts'
+import { asChainId } from '../../protocol/ids.ts'
 import { chainPath, PATHS } from '../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../coordinator-process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
@@ -55,4 +58,14 @@ test('an order that is too long is refused with the number of chains that fit, a
     stderr: expect.stringContaining('need a common {tag}'),
   })
   expect(await client.getChildren(PATHS.slotOrders)).toHaveLength(added)
+}, 120_000)
+
+test('`slots cancel` deletes all orders at once', async () => {
+  const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', servers, '--timeout', '60s'])
+  await client.multi([slotOrderStep({ to: asChainId('c2'), slots: [[0, 9]] })])
+  expect(await cancel()).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining('is cancelled: c2 was to get 0-9\n'),
+  })
+  expect(await client.getChildren(PATHS.slotOrders)).toEqual([])
 }, 120_000)

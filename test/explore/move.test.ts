@@ -10,6 +10,8 @@ test.each<[string, Partial<MoveScope>]>([
   ['a write is tried twice', ALONE],
   ['a read at the old chain races with a write at the new one', { ...ALONE, reads: 1, retries: 0 }],
   ['a member of either chain crashes', { writes: 0 }],
+  ['the manager takes the move back at any moment', { ...ALONE, writes: 0, cancels: 1 }],
+  ['a cut between the chains stalls the move', { ...ALONE, writes: 0, cuts: 1 }],
   // This case once found a bug. A head restarted, and then accepted a page of moved keys that answered a
   // request from before its restart.
   ['a chain has a power cut, and a request is repeated', { ...ALONE, writes: 0, powerCuts: 1, hasty: 1 }],

@@ -177,6 +177,8 @@ export class MovingCluster {
     const moving = { number, from: asChainId(from), to: asChainId(to), slots }
     const [source, target] = [this.#config(from), this.#config(to)]
     this.#publish({ ...source, moving }, { ...target, moving })
+    await this.#reported(from, source.members[0]?.server ?? '', ({ caughtUp }) => caughtUp === number)
+    this.#publish({ ...source, moving: { ...moving, handover: true } })
     let givenUpTo = 0
     for (const { chain, members } of [source, target])
       for (const { server } of members) {

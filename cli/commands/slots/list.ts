@@ -1,4 +1,5 @@
 import { commonRanges, rangesText, type SlotRange, slotsIn, sumOver } from '../../../protocol/slots.ts'
+import { noteLines } from '../../cluster-status.ts'
 import { readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
 import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
@@ -26,7 +27,9 @@ export const listCommand = command({
       const { slots = [], moving = null } = config ?? {}
       chains.push({ chain, ...sizeOf(slots), ranges: slots.map((range) => sizeOf([range])), moving })
     }
-    if (args.json) return sayJson({ chains, orders: tree.slotOrders })
+    const targets = [...tree.slotOrders, ...chains.flatMap(({ moving }) => moving ?? [])].map(({ to }) => to)
+    const notes = tree.notes.filter(({ chain }) => targets.includes(chain))
+    if (args.json) return sayJson({ chains, orders: tree.slotOrders, notes })
     const rows = chains.flatMap((one) =>
       (one.ranges.length > 0 ? one.ranges : [one]).map(({ slots, keys, bytes }) => {
         const leaving = commonRanges(slots, one.moving?.slots ?? [])
@@ -36,5 +39,6 @@ export const listCommand = command({
     )
     say(table(['chain', 'range', 'slots', 'keys', 'bytes', 'on the way'], rows))
     for (const { name, to, slots } of tree.slotOrders) say(`${name}: ${to} is to get ${rangesText(slots)}`)
+    for (const line of noteLines(notes)) say(line)
   },
 })

@@ -27,7 +27,7 @@ export const moveCommand = command({
     '$0 slots move 0-4095 --to c3 --wait': 'returns once c3 has them',
   },
   epilogue:
-    'The order is a znode below /catenary/slots, and the manager carries it out, so this command may be interrupted. To take an order back, delete its znode. Requests for the slots stand still for a moment at the end.',
+    'The order is a znode below /catenary/slots, and the manager carries it out, so this command may be interrupted. catenary slots cancel takes it back. Requests for the slots stand still for a moment at the end.',
   handler: async (args) => {
     const { to, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {
@@ -48,11 +48,17 @@ export const moveCommand = command({
   },
 })
 
-/** Describes the slots that the chain still lacks, or returns null if it has them all. */
-function missing({ chains, notes }: ClusterTree, to: string, slots: readonly SlotRange[]): string | null {
+/**
+ * Describes the slots that the chain still lacks, or returns null if it has them all.
+ * @throws if the order was cancelled.
+ */
+function missing(tree: ClusterTree, to: string, slots: readonly SlotRange[]): string | null {
+  const { chains, notes, slotOrders } = tree
   const own = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
   const left = rangesWithout(slots, own)
   if (left.length === 0) return null
+  if (!slotOrders.some((order) => order.to === to))
+    throw new Error(`the order was cancelled: ${to} lacks slots ${rangesText(left)}`)
   const why = notes.filter(({ chain }) => chain === to).map(({ reason }) => `; ${reason}`)
   return `${to} lacks slots ${rangesText(left)}${why.join('')}`
 }

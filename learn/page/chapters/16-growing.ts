@@ -29,7 +29,7 @@ const story = [
   put(0, 'client-1', 'x', '1'),
   at(1000, { type: 'move-slot', key: 'x' }),
   slowLink(1000, 'n4', 'n3', 50),
-  put(1800, 'client-1', 'x', '2'),
+  put(2800, 'client-1', 'x', '2'),
   get(6000, 'client-2', 'x'),
 ]
 
@@ -55,7 +55,7 @@ const BEGINNING = [
     slotIs('n3 n4', 'owned'),
   ),
   stop(
-    'The copy is up to date, so n3 appends an entry that gives the slot up. Its acknowledgement will be slow.',
+    'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. Its acknowledgement will be slow.',
     'n3',
     slotIs('n3', 'given up'),
     linkIs('n4>n3', 'slow'),

@@ -157,6 +157,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       confirmedAt: 'skip', // it matters only for a measured distance
       limits: 'skip',
       hooks: 'skip',
+      progress: 'skip', // the progress of a slot move is never reported here
       cleanShift: 'skip', // derived from the log and the store
       programRunner: 'skip', // this model runs no scripts or other programs
       store: 'skip', // the disk is serialized separately

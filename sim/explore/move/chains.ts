@@ -3,10 +3,10 @@ import type { ReplicaEvent } from '../../../chain/events.ts'
 import { checkProposal } from '../../../coordinator/manager/assertions.ts'
 import { planSlots } from '../../../coordinator/manager/slot-moves.ts'
 import type { Proposal } from '../../../coordinator/manager/view.ts'
-import { type Addressee, addressed, type ChainConfig, lastMoveOf } from '../../../protocol/chain-config.ts'
+import { type Addressee, addressed, type ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
-import { slotOf } from '../../../protocol/slots.ts'
+import { rangesHave, slotOf } from '../../../protocol/slots.ts'
 import { Interner, Memo } from '../../interner.ts'
 import { plainText } from '../canonical.ts'
 import { Coordinator, viewOf } from '../chain/coordinator.ts'
@@ -85,18 +85,33 @@ export class Chains {
   witness: Witness | null = null
   readonly #scope: MoveScope
   readonly #ids: readonly ServerId[]
-  readonly #left: Readonly<Record<'crashes' | 'powerCuts' | 'hasty', Cell>>
+  readonly #left: Readonly<Record<'crashes' | 'powerCuts' | 'hasty' | 'cancels' | 'cuts', Cell>>
+  /** The number of moves that have ended, and were not taken back. */
+  readonly #movesDone: Cell
+  /** 1 while no message passes between the two chains. */
+  readonly #isCut: Cell
   readonly #packets = new Interner<ChainMessage | null>()
   readonly #queues = new Queues()
   readonly #tellings = new Memo<ChainConfig, number>()
-  readonly #moves = new Memo<object, Proposal | null>()
+  readonly #moves = {
+    inTime: new Memo<object, Proposal | null>(),
+    overdue: new Memo<object, Proposal | null>(),
+  }
 
   constructor(scope: MoveScope, cells: Cells) {
-    const { members, targets, crashes, powerCuts, hasty } = scope
+    const { members, targets, crashes, powerCuts, hasty, cancels, cuts } = scope
     const ids = Array.from({ length: members + targets }, (_, i) => asServerId(`n${i + 1}`))
     this.#scope = scope
     this.#ids = ids
-    this.#left = { crashes: cells.add(crashes), powerCuts: cells.add(powerCuts), hasty: cells.add(hasty) }
+    this.#left = {
+      crashes: cells.add(crashes),
+      powerCuts: cells.add(powerCuts),
+      hasty: cells.add(hasty),
+      cancels: cells.add(cancels),
+      cuts: cells.add(cuts),
+    }
+    this.#movesDone = cells.add(0)
+    this.#isCut = cells.add(0)
     this.pair = [
       newChain(CHAINS[0], ids.slice(0, members), [[0, 16_383]], cells),
       newChain(CHAINS[1], ids.slice(members), [], cells),
@@ -111,7 +126,10 @@ export class Chains {
       // them. But a restarted head does not know which entries the move needs, and could not answer a retried
       // request for them. So keep the entries if both restarts (`powerCuts`) and early retries (`hasty`) can
       // happen.
-      limits: powerCuts > 0 && hasty > 0 ? {} : { retainedBytesMax: 1 },
+      limits: {
+        ...(!(powerCuts > 0 && hasty > 0) && { retainedBytesMax: 1 }),
+        moveReportMs: Number.POSITIVE_INFINITY,
+      },
       broken: {},
       packets: this.#packets,
     })
@@ -140,7 +158,7 @@ export class Chains {
   }
 
   get movesDone(): number {
-    return lastMoveOf(configOf(this.pair[0]))
+    return this.#movesDone.value
   }
 
   /**
@@ -189,6 +207,7 @@ export class Chains {
   }
 
   #post(from: Server, to: Server | undefined, packet: number): void {
+    if (this.#isCut.value === 1 && from.chain !== to?.chain) return
     const link = to !== undefined && this.stateOf(to).up ? to.inbox.get(from.id) : undefined
     if (link !== undefined) link.value = this.#queues.push(link.value, packet)
   }
@@ -211,11 +230,46 @@ export class Chains {
         this.#repairOf(chain),
         ...this.#powerCutOf(chain),
       ]),
+      ...this.#stepsOfMoves(),
+    ]
+  }
+
+  /**
+   * Returns the manager's steps in a move, and the cut that stalls a move. No time passes for this manager. A
+   * deadline may pass at any moment (`cancels`), and it surely passes during a cut.
+   */
+  #stepsOfMoves(): Action[] {
+    const { cancels, cuts } = this.#left
+    const isCut = this.#isCut
+    const mayTakeBack = () => this.#nextMove('overdue')?.step === 'cancel-move'
+    const cancel = () => {
+      cancels.value--
+      this.#move('overdue')
+    }
+    const mayCut = () => cuts.value > 0 && isCut.value === 0 && configOf(this.pair[0]).moving !== undefined
+    const cut = () => {
+      cuts.value--
+      isCut.value = 1
+      for (const to of this.servers)
+        for (const from of this.servers) {
+          const link = to.inbox.get(from.id)
+          if (link !== undefined && from.chain !== to.chain) link.value = 0
+        }
+    }
+    return [
       action(
         'progress',
-        'the manager begins or ends a move',
-        () => this.#nextMove() !== null,
-        () => this.#move(),
+        'the manager begins a move, orders its handover, or ends it',
+        () => this.#nextMove('inTime') !== null,
+        () => this.#move('inTime'),
+      ),
+      action('choice', 'the manager takes the move back', () => cancels.value > 0 && mayTakeBack(), cancel),
+      action('choice', 'the two chains are cut off from each other', mayCut, cut),
+      action(
+        'progress',
+        'the deadline of the move passes',
+        () => isCut.value === 1 && mayTakeBack(),
+        () => this.#move('overdue'),
       ),
     ]
   }
@@ -371,28 +425,32 @@ export class Chains {
     )
   }
 
-  #nextMove(): Proposal | null {
+  #nextMove(when: 'inTime' | 'overdue'): Proposal | null {
     if (this.witness === null || this.movesDone === this.#scope.moves) return null
     const [first, second] = this.pair
-    return this.#moves.get(first.tree.value, second.coordinator.tree(second.tree.value), () => {
+    return this.#moves[when].get(first.tree.value, second.coordinator.tree(second.tree.value), () => {
       const slot = slotOf(KEYS[0])
       const order = {
         name: 'order',
-        to: (this.owner === first ? second : first).id,
+        to: (rangesHave(configOf(first).slots, slot) ? second : first).id,
         slots: [[slot, slot]],
       } as const
       const trees = this.pair.map(({ coordinator, tree }) => coordinator.tree(tree.value))
       const view = { ...viewOf(trees, this.#scope.members), slotOrders: [order] }
-      const { proposal } = planSlots(view)
+      const { proposal } = planSlots(view, when === 'overdue')
       if (proposal !== null) checkProposal(view, proposal)
       return proposal
     })
   }
 
-  #move(): void {
-    const proposal = this.#nextMove()
-    if (proposal !== null) this.#write(proposal)
-    if (proposal?.step === 'end-move') this.witness?.onMoved()
+  #move(when: 'inTime' | 'overdue'): void {
+    const proposal = this.#nextMove(when)
+    if (proposal === null) return
+    this.#write(proposal)
+    if (proposal.config.moving === undefined) this.#isCut.value = 0
+    if (proposal.step !== 'end-move') return
+    this.#movesDone.value++
+    this.witness?.onMoved()
   }
 
   #write(proposal: Proposal): void {

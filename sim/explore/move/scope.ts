@@ -28,6 +28,13 @@ export interface MoveScope {
    */
   readonly powerCuts: number
   /**
+   * Number of moves that the manager may take back at any moment, because an operator has cancelled them or
+   * their deadline has passed. Each begins again afterwards.
+   */
+  readonly cancels: number
+  /** Number of cuts between the two chains during a move. A cut lasts until that move is over. */
+  readonly cuts: number
+  /**
    * Number of times that a head's clock may jump ahead by one retry interval, so that the head retries while
    * its messages are still in flight.
    */
@@ -49,6 +56,8 @@ export const MOVE_SCOPE: MoveScope = {
   retries: 1,
   crashes: 1,
   powerCuts: 0,
+  cancels: 0,
+  cuts: 0,
   hasty: 0,
   everyOrder: false,
 }

@@ -192,6 +192,84 @@ describe('moves of slots', () => {
   })
 })
 
+describe('the handover', () => {
+  const caughtUp = { ...took('n1', 5), took: { move: 0, epoch: asEpoch(0) }, caughtUp: 1 }
+  const [from, to] = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+
+  test('HandoverOnOrder: it is ordered when the old head says that the copy has caught up', () => {
+    expect(planned(viewOf([from, to]))).toEqual([])
+    expect(plan(viewOf([from, to], { ofSource: [caughtUp] })).proposals).toMatchObject([
+      { step: 'hand-over', expectedVersion: 7, config: { chain: C0, moving: { handover: true } } },
+    ])
+  })
+
+  test('it is not ordered while a member is about to change', () => {
+    const members = to.members.map((member, i) => ({ ...member, serving: i === 0 }))
+    expect(planned(viewOf([from, { ...to, members }], { ofSource: [caughtUp] }))).toEqual([])
+  })
+})
+
+describe('a move that makes no progress', () => {
+  const moving = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+  const resting = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
+  const copied = (steps: number) =>
+    viewOf(moving, { reports: [{ ...took('n1', 0), copied: { move: 1, steps, bytes: 4096 } }] })
+
+  function manager() {
+    const state = newPlannerState()
+    let nowMs = 100_000
+    const next = (view: ManagerView, afterMs = 1000) => {
+      nowMs += afterMs
+      return plan({ ...view, nowMs: asMillis(nowMs) }, state)
+    }
+    /** Plans once a second. @returns the seconds until the first proposal, and its step. */
+    const untilProposal = (view: ManagerView) => {
+      for (let seconds = 0; seconds < 1000; seconds++) {
+        const [proposal] = next(view).proposals
+        if (proposal !== undefined) return `${seconds} s: ${proposal.step}`
+      }
+      return 'never'
+    }
+    return { next, untilProposal }
+  }
+
+  test('is told from a long one', () => {
+    const { next } = manager()
+    for (let steps = 1; steps < 200; steps++)
+      expect(next(copied(steps))).toMatchObject({ proposals: [], waiting: [], move: { copiedBytes: 4096 } })
+    const stalled = Array.from({ length: 10 }, () => next(copied(199)).waiting.length)
+    expect(stalled).toEqual([0, 0, 0, 0, 0, 0, 0, 0, 0, 1])
+  })
+
+  test('is taken back, and each attempt waits twice as long', () => {
+    const { untilProposal } = manager()
+    expect([viewOf(moving), resting, viewOf(moving), resting].map(untilProposal)).toEqual([
+      '60 s: cancel-move',
+      '30 s: begin-move',
+      '120 s: cancel-move',
+      '60 s: begin-move',
+    ])
+  })
+
+  test('is taken back soon if writes wait for it', () => {
+    const from = chain(C0, [LOW], { moving: { ...MOVE, handover: true } })
+    expect(manager().untilProposal(viewOf([chain(C1, [HIGH], under), from]))).toBe('5 s: cancel-move')
+  })
+
+  test('does not delay an order that is given after a cancel', () => {
+    const { next, untilProposal } = manager()
+    untilProposal(viewOf(moving))
+    expect(next({ ...resting, slotOrders: [] })).toMatchObject({ waiting: [], move: null })
+    expect(untilProposal(resting)).toBe('0 s: begin-move')
+  })
+
+  test('is not assumed after a time in which the manager could not look', () => {
+    const { next } = manager()
+    next(viewOf(moving))
+    expect(next(viewOf(moving), 600_000)).toMatchObject({ proposals: [], waiting: [] })
+  })
+})
+
 describe('a chain that is not wanted', () => {
   const ALL: SlotRange = [0, 16383]
   const without = (unwanted: typeof C0, view: ManagerView): ManagerView => ({

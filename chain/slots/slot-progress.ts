@@ -1,0 +1,45 @@
+/**
+ * What the two heads tell the manager while keys are copied between their chains. The target's head reports
+ * its progress, so that the manager can tell a slow copy from a stalled one. The source's head reports when
+ * the copy has caught up, so that the manager can order the handover.
+ */
+import type { ReplicaReport } from '../../protocol/cluster.ts'
+import { isHead, type Replica } from '../state.ts'
+import { STATE_KEY, slotStateOf } from './slot-records.ts'
+
+/** Counts one step that has brought the copy of slots to this chain nearer to its end. */
+export function countStep({ config, chain, slots, nowMs }: Replica): void {
+  if (config?.moving?.to !== chain) return
+  const move = config.moving.number
+  if (slots.progress?.move !== move) slots.progress = { move, steps: 0, report: undefined, reportedAt: nowMs }
+  slots.progress.steps++
+}
+
+/**
+ * Updates what the head reports about a move. It is called at each tick. Each new report is a write at the
+ * coordinators, so the progress is updated only once per `moveReportMs`.
+ */
+export function updateProgress({ slots, store, limits, nowMs }: Replica): void {
+  const { progress, caughtUp } = slots
+  if (caughtUp !== null && nowMs - caughtUp.heardAt >= limits.stallMs) slots.caughtUp = null
+  if (progress === null || progress.steps === progress.report?.steps) return
+  if (nowMs - progress.reportedAt < limits.moveReportMs) return
+  const { move, steps } = progress
+  const { copy } = slotStateOf(store.get(STATE_KEY))
+  progress.report = { move, steps, bytes: copy?.move === move ? (copy.bytes ?? 0) : 0 }
+  progress.reportedAt = nowMs
+}
+
+/** Returns the progress that the target's head reports. Any other replica reports none. */
+export function copiedOf(replica: Replica): ReplicaReport['copied'] {
+  const { progress } = replica.slots
+  if (progress === null || progress.move !== replica.config?.moving?.number) return undefined
+  return isHead(replica) ? progress.report : undefined
+}
+
+/** Returns the number of the move for which the source's head awaits the order to give the slots up. */
+export function caughtUpOf(replica: Replica): ReplicaReport['caughtUp'] {
+  const { caughtUp } = replica.slots
+  if (caughtUp === null || caughtUp.move !== replica.config?.moving?.number) return undefined
+  return isHead(replica) ? caughtUp.move : undefined
+}
