@@ -10,6 +10,7 @@ import type { HeldBytes } from '../transport/held-bytes.ts'
 import { unexpectedTlsIn } from '../transport/tls-mistakes.ts'
 import { ClientState } from './client-state.ts'
 import { type Command, keysOf } from './command.ts'
+import { absentAtWatch, readWatched } from './commands/transactions.ts'
 import { areaOf } from './databases.ts'
 import { MultiState } from './multi-state.ts'
 import { Pipeline } from './pipeline.ts'
@@ -344,7 +345,7 @@ export class Connection extends ClientState implements RedisSession {
       if (this.multi.isOpen && !atOnce) return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.serve === undefined
-          ? this.pipeline.add(command, args)
+          ? this.#add(command, args)
           : this.#serve(command.name, command.serve, args, reply)
       if (!done) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
@@ -371,6 +372,15 @@ export class Connection extends ClientState implements RedisSession {
   #taken(isClient: boolean): true {
     this.listener.statistics.commands++
     if (!isClient && !this.multi.isOpen) this.caching = null
+    return true
+  }
+
+  /** Passes a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
+  #add(command: SessionCommand, args: Args): boolean {
+    const absent = this.multi.watched.size === 0 ? null : absentAtWatch(this, command, args)
+    if (absent === null || absent.length === 0) return this.pipeline.add(command, args)
+    if (!this.#isIdle) return false
+    readWatched(this, { command, args: args.keep() }, absent)
     return true
   }
 

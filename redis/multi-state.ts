@@ -1,5 +1,5 @@
 /** The commands that a connection has queued since MULTI, and the keys that it watches. */
-import type { Key, Seq } from '../protocol/ids.ts'
+import { asSeq, type Key, type Seq } from '../protocol/ids.ts'
 import { countedKeyBytes } from '../protocol/limits.ts'
 import type { Command, Request } from './command.ts'
 import type { TimeBudget } from './lua/time-budget.ts'
@@ -12,6 +12,9 @@ const CALL_BYTES = 256
 
 /** Commands that are never queued: they are executed immediately, even inside MULTI. */
 const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
+
+/** A version that no key has. A key that is watched with it counts as changed. */
+const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
 
 export class MultiState<Known extends Command> {
   isOpen = false
@@ -62,6 +65,11 @@ export class MultiState<Known extends Command> {
     if (this.watched.has(key)) return
     this.watched.set(key, version)
     this.watchedBytes += countedKeyBytes([key])
+  }
+
+  /** Records that a watched key has changed, so that EXEC does nothing whatever becomes of the key. */
+  noteChange(key: Key): void {
+    this.watched.set(key, CHANGED)
   }
 
   unwatch(): void {

@@ -1,12 +1,21 @@
-import { asSeq } from '../../protocol/ids.ts'
+import { asSeq, type Key } from '../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../protocol/limits.ts'
-import { ALL_KEYS, fullName, keysFrom, type Request, type Run } from '../command.ts'
+import {
+  ALL_KEYS,
+  type Command,
+  fullName,
+  isWrite,
+  keysFrom,
+  keysOf,
+  type Request,
+  type Run,
+} from '../command.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
 import { refusalOf } from '../permissions.ts'
 import { PieceClock } from '../piece-clock.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
+import { Args } from '../request-reader.ts'
 import type { Done, RedisSession, SessionCommand } from '../session.ts'
 import { LIMITS } from '../settings.ts'
 import { isTracked } from '../tracking.ts'
@@ -25,6 +34,15 @@ const readVersions: Run = (space, args, reply) =>
       .join(' '),
   )
 
+/** Returns the versions that `readVersions`, the first request of `done`, has read. It writes no reply. */
+function versionsIn(done: Done, reply: ReplyWriter): number[] {
+  const begun = reply.length
+  done.show(0, reply)
+  const text = reply.written.toString('latin1', begun + 1)
+  reply.rewind(begun)
+  return text.split(' ').map(Number)
+}
+
 function watch(session: RedisSession, args: Args): void {
   const { multi } = session
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
@@ -34,14 +52,8 @@ function watch(session: RedisSession, args: Args): void {
   if (multi.watchedBytes + countedKeyBytes(fresh) > COMMAND_KEY_BYTES_MAX)
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
   const show = (done: Done, reply: ReplyWriter) => {
-    const begun = reply.length
-    done.show(0, reply)
-    const versions = reply.written
-      .toString('latin1', begun + 1)
-      .split(' ')
-      .map(Number)
+    const versions = versionsIn(done, reply)
     for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ? asSeq(versions[i]) : null)
-    reply.rewind(begun)
     reply.ok()
   }
   session.pipeline.addTransaction({
@@ -49,6 +61,32 @@ function watch(session: RedisSession, args: Args): void {
     watched: new Map(),
     isTracked: false,
     show,
+  })
+}
+
+/** Returns the keys of a read that are watched, and were absent at their WATCH. */
+export const absentAtWatch = ({ multi }: RedisSession, command: Command, args: Args): Key[] =>
+  isWrite(command) ? [] : keysOf(command, args).filter((key) => multi.watched.get(key) === null)
+
+/**
+ * Runs a read together with a check of whether its `absent` keys exist by now. An absent key has no version,
+ * so EXEC alone would miss this:
+ * 1. The client watches x, which is absent.
+ * 2. Another client creates x, and our client reads it.
+ * 3. x is deleted. EXEC finds x absent again, although the transaction rests on the value that was read.
+ *
+ * The pipeline must be empty.
+ */
+export function readWatched(session: RedisSession, read: Request, absent: readonly Key[]): void {
+  session.pipeline.addTransaction({
+    requests: [{ command: WATCH, args: Args.of(['watch', ...absent]) }, read],
+    watched: new Map(),
+    isTracked: isTracked(session),
+    show: (done, reply) => {
+      const versions = versionsIn(done, reply)
+      for (const [i, key] of absent.entries()) if (versions[i]) session.multi.noteChange(key)
+      done.show(1, reply)
+    },
   })
 }
 

@@ -165,19 +165,10 @@ export class KeyClient extends RedisClient {
     const watching = connection.ask(['watch', read.words[1] ?? ''])
     const reading = await this.#perform(connection, group, [read])
     const { outcome, replies } = reading
-    // A key that was absent at WATCH and is absent at EXEC counts as unchanged (docs/REDIS.md,
-    // "Differences"). So if a write may have created the key between WATCH and the read, EXEC need not find
-    // what was read.
-    const mayBeCreated = group.operations.some(
-      ({ outcome, returnUs, commands }) =>
-        outcome !== 'refused' &&
-        returnUs >= reading.callUs &&
-        commands.some(({ writes, keys }) => writes && keys.some((key) => read.keys.includes(key))),
-    )
     if ((await watching) === '+OK' && outcome === 'done') {
       await this.sleep(this.rng.scale(1, 300))
       const operation = await this.#perform(connection, group, this.#drawCommands(group, target, 2))
-      if (operation.outcome === 'done' && !mayBeCreated) {
+      if (operation.outcome === 'done') {
         operation.commands = [read, ...operation.commands]
         operation.replies = [...replies, ...operation.replies]
       }
