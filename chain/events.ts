@@ -132,7 +132,10 @@ export type ReplicaEvent =
    */
   | { readonly type: 'flush' }
 
-export type ExtensionEvent = Extract<ReplicaEvent, { type: 'returned' | 'changes' | 'store-flushed' }>
+export type ExtensionEvent = Extract<
+  ReplicaEvent,
+  { type: 'lease' | 'returned' | 'changes' | 'store-flushed' }
+>
 
 const CORE_MESSAGES = [
   'append',

@@ -191,6 +191,9 @@ const HOOKS: Hooks<Replica, HeadContext> = {
 
   onEvent(replica, event, out) {
     switch (event.type) {
+      case 'lease':
+        if (event.untilMs === 0) recallAll(replica, out) // the server wants to return its lease
+        return
       case 'changes':
         return onChanges(replica, event, out)
       case 'returned':

@@ -22,7 +22,7 @@ export interface ChainLimits {
   readonly delegationsMax: number
   /**
    * How long a client may answer reads of a key from its cache. This is also the longest time that a write of
-   * the key waits for that client. All members of a chain must use the same number, also across restarts.
+   * the key waits for that client. A server with such clients states a lease that is longer by this time.
    */
   readonly delegationMs: number
   readonly scanLimitMax: number

@@ -9,7 +9,7 @@
 
 import { tailOf } from '../protocol/chain-config.ts'
 import type { Failure, ReadCommand, Versioned } from '../protocol/commands.ts'
-import { asSeq, type Key, type Seq, type ServerId } from '../protocol/ids.ts'
+import { asSeq, type Key, type Millis, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { failure, refuseReadFields } from './commands/refusals.ts'
 import { learnCommit, recommit } from './commit.ts'
@@ -56,6 +56,29 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   }
   for (const key of replica.log.dirtyKeys()) if (key.startsWith(command.prefix)) return true
   return false
+}
+
+/**
+ * Takes a renewed lease. The first reads after an idle time wait for a barrier, and the lease may come first.
+ * Those that it allows are answered now. The others keep their place.
+ */
+export function onLease(replica: Replica, untilMs: Millis, out: Outbox): void {
+  const hadLease = isLeaseValid(replica)
+  replica.leaseUntil = untilMs
+  if (hadLease || !isLeaseValid(replica)) return
+  const waitsOn = (read: WaitingRead): boolean => {
+    if (!mayAnswerHere(replica, read.command)) return true
+    replica.counters.localReads++
+    answerLater(replica, read, out)
+    return false
+  }
+  const { query, waitingReads } = replica
+  replica.waitingReads = []
+  if (query?.kind === 'barrier') {
+    const reads = query.reads.filter(waitsOn)
+    replica.query = reads.length === 0 ? null : { ...query, reads }
+  }
+  replica.waitingReads = waitingReads.filter(waitsOn).concat(replica.waitingReads)
 }
 
 // Clean reads.

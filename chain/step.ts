@@ -29,7 +29,14 @@ import {
   requestLink,
   sendAck,
 } from './link-upstream.ts'
-import { onClearedRead, onRead, onVersionQuery, onVersionReply, sendVersionQuery } from './read-path.ts'
+import {
+  onClearedRead,
+  onLease,
+  onRead,
+  onVersionQuery,
+  onVersionReply,
+  sendVersionQuery,
+} from './read-path.ts'
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './recovery/snapshot-outgoing.ts'
 import { forgetUnreadable, noteUnreadable } from './recovery/unreadable.ts'
@@ -61,8 +68,8 @@ export function step(replica: Replica, event: ReplicaEvent, out: Outbox): void {
       replica.wallMs = event.wallMs
       return
     case 'lease':
-      replica.leaseUntil = event.untilMs
-      return
+      onLease(replica, event.untilMs, out)
+      return replica.hooks.onEvent(replica, event, out)
     case 'tick':
       return onTick(replica, out)
 

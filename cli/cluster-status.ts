@@ -217,7 +217,7 @@ function withoutCoordinators(
   chains: readonly ChainPicture[],
   running: readonly DataServerStatus[],
 ): string[] {
-  if (running.length === 0 || running.some(({ leaseMs }) => leaseMs > 0)) return []
+  if (running.length === 0 || running.some(({ hearsCoordinators }) => hearsCoordinators)) return []
   const stuck = chains.flatMap((picture) => {
     const silent = silentMembers(picture)
     if (silent.length === 0) return []

@@ -11,7 +11,7 @@ export const managerView = ({ options, servers, chains, drains, orders }: Cluste
   electedAtMs: asMillis(0),
   options,
   orders,
-  silent: new Set(),
+  fences: new Map(),
   servers: new Map([...servers].map(([id, server]) => [asServerId(id), server])),
   chains: new Map(
     chains.map(({ chain, config, dataVersion }): [ReturnType<typeof asChainId>, ChainView] => [

@@ -1,4 +1,5 @@
 import type { Arguments } from 'yargs'
+import { DELEGATION_MS_MAX } from '../protocol/leases.ts'
 import { SLOT_COUNT } from '../protocol/slots.ts'
 import { UsageError } from './arguments.ts'
 
@@ -13,7 +14,7 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   replicas: [1, 100],
   'session-timeout': [100, 3_600_000],
   'silence-timeout': [300, 3_600_000],
-  'coordinator-tick': [0, 60_000],
+  'delegation-time': [0, DELEGATION_MS_MAX],
   'join-rate': [1, 100],
   cities: [1, Number.POSITIVE_INFINITY],
 }

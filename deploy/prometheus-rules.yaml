@@ -20,7 +20,7 @@ groups:
           action: Start most of the coordinators. If they are lost for good, see catenary coordinator recover.
       # The data servers report this, so it also fires if all coordinators are down, or are Apache ZooKeeper.
       - alert: CatenaryNoCoordinators
-        expr: max(catenary_lease_seconds) == 0
+        expr: max(catenary_hears_coordinators) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -86,11 +86,11 @@ groups:
           summary: '{{ $labels.instance }} is not ready'
           action: Its /readyz says what it waits for.
       - alert: CatenaryNoLease
-        expr: catenary_lease_seconds == 0 and on() max(catenary_lease_seconds) > 0
+        expr: catenary_hears_coordinators == 0 and on() max(catenary_hears_coordinators) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has no lease, so its strong reads are slow'
+          summary: '{{ $labels.instance }} can get no lease, so its strong reads are slow'
           action: Look at its connection to the coordinators.
       - alert: CatenaryReplicaLags
         expr: catenary_link_lag_entries > 10000

@@ -29,8 +29,8 @@ export interface Member {
    */
   readonly serving: boolean
   /**
-   * Whether the member is about to be removed from the chain. It must stop answering strong reads before it
-   * is removed, because its lease would still allow it to answer them afterwards.
+   * Whether the member is about to be dropped from the chain. If it is alive, it stops answering reads and
+   * finishes its writes. The manager drops it when its lease is over (ARCHITECTURE §5).
    */
   readonly leaving: boolean
 }

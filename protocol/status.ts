@@ -149,9 +149,11 @@ export const dataServerStatusSchema = v.object({
   // The server's session with the coordinators.
   /** Whether the server has registered with the coordinators in its current session. */
   admitted: flag,
+  /** Whether the server is registered, and connected to a coordinator of its cluster. */
+  hearsCoordinators: flag,
   /**
    * The time left on the server's lease, which lets it answer strong reads by itself. It is 0 if the server
-   * has no lease.
+   * has no lease, which is normal while it has no readers.
    */
   leaseMs: number,
   /**

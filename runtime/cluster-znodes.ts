@@ -35,6 +35,7 @@ import {
   validByName,
   validItems,
 } from '../protocol/json.ts'
+import { type Fence, LEASE_MS_MAX } from '../protocol/leases.ts'
 import { type Probation, probationSchema } from '../protocol/probation.ts'
 import { joinRanges } from '../protocol/slots.ts'
 
@@ -45,6 +46,8 @@ export const PATHS = {
   servers: '/catenary/servers',
   incarnations: '/catenary/lives',
   health: '/catenary/health',
+  leases: '/catenary/leases',
+  fences: '/catenary/fences',
   chains: '/catenary/chains',
   manager: '/catenary/manager',
   drain: '/catenary/drain',
@@ -59,6 +62,8 @@ export const serverPath = (server: string) => `${PATHS.servers}/${server}`
 export const incarnationPath = (server: string, incarnation: number) =>
   `${PATHS.incarnations}/${server}-${incarnation}`
 export const healthPath = (server: string) => `${PATHS.health}/${server}`
+export const leasePath = (server: string) => `${PATHS.leases}/${server}`
+export const fencePath = (server: string) => `${PATHS.fences}/${server}`
 export const chainPath = (chain: string) => `${PATHS.chains}/${chain}`
 export const syncedPath = (chain: string) => `${chainPath(chain)}/synced`
 export const reportPath = (chain: string, server: string) => `${syncedPath(chain)}/${server}`
@@ -154,6 +159,16 @@ const registrationSchema: Schema<ServerRegistration> = lenientObject({
 /** Parses `/catenary/servers/<id>`. Returns null if it is not a valid registration. */
 export const registrationFromJson = (json: string): ServerRegistration | null =>
   parseJson(registrationSchema, json)
+
+const leaseSchema = v.object({ ms: v.pipe(count, v.maxValue(LEASE_MS_MAX)) })
+
+/** Parses `/catenary/leases/<server>`. If it states no valid length, the result is the longest one. */
+export const statedMsFromJson = (json: string): number => parseJson(leaseSchema, json)?.ms ?? LEASE_MS_MAX
+
+const fenceSchema = v.object({ isRaised: v.boolean() })
+
+/** Parses `/catenary/fences/<server>`. An invalid fence is not raised, so no drop rests on it. */
+export const fenceFromJson = (json: string): Fence => parseJson(fenceSchema, json) ?? { isRaised: false }
 
 /** Parses `/catenary/cluster`. Returns null if it holds no valid options. */
 export const clusterOptionsFromJson = (json: string): ClusterOptions | null =>

@@ -36,6 +36,12 @@ const SECTIONS = {
     ['chain', 'stallMs', 'the silence after which a neighbour is reported as suspect'],
     ['server', 'OVERLAY_BYTES_MAX', 'changes that wait for the disk of the store'],
   ],
+  Leases: [
+    ['protocol', 'LEASE_MS', 'the shortest lease'],
+    ['protocol', 'FAR_LEASE_MS_MAX', 'a lease where the coordinators are far'],
+    ['protocol', 'DELEGATION_MS_MAX', 'what `--delegation-time` may add to a lease'],
+    ['server', 'READERS_MS', 'the time for which a server keeps its lease after its last reader'],
+  ],
   'The health of a server': [
     ['protocol', 'SILENCE_MS', 'the silence after which another server is reported, plus four round trips'],
     ['server', 'hungMs', 'the age of a sync at which the disk counts as hung'],

@@ -105,6 +105,11 @@ export interface DataServerOptions {
    * @returns false if the report cannot be published yet. It is then offered again at the next tick.
    */
   readonly onHealth?: (report: HealthReport) => boolean
+  /**
+   * Called at most once per replica and iteration, if the replica has readers that need the server's lease.
+   * `isCaching` is true if one of them has asked for a delegation.
+   */
+  readonly onReader?: (isCaching: boolean) => void
   /** Called when a message arrives from a server that the coordinators have not announced. */
   readonly onUnknownServer?: (server: ServerId) => void
   /** The disk has failed, and this server has left every chain. */

@@ -23,6 +23,7 @@ import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import { LinkShares } from './hosting/link-shares.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 import { Iteration } from './iteration.ts'
+import type { Standing } from './membership/membership-ports.ts'
 import { Incoming } from './network/incoming.ts'
 import { Outgoing } from './network/outgoing.ts'
 import { Peers } from './network/peers.ts'
@@ -179,8 +180,12 @@ export class DataServer implements ServerContext {
     this.replicas.renewLease(asMillis(untilMs), sentAtMs)
   }
 
-  dropLease(how?: 'stays admitted'): void {
-    this.replicas.dropLease(how)
+  dropLease(): void {
+    this.replicas.dropLease()
+  }
+
+  setStanding(standing: Standing): void {
+    this.replicas.standing = standing
   }
 
   meetCluster(other: string | null): void {
@@ -213,6 +218,10 @@ export class DataServer implements ServerContext {
 
   get isDelegating(): boolean {
     return this.delegations.mayExist
+  }
+
+  get delegationMs(): number {
+    return this.delegations.longestMs
   }
 
   get storageError(): Error | null {

@@ -57,10 +57,6 @@ export interface DataServerPorts {
      * durable, never synchronously, and not at all if the disk fails.
      */
     learn(config: ChainConfig, onStored: () => void): void
-    /** Whether this server has ever allowed a client to answer reads from its cache (a delegation). */
-    readonly delegated: boolean
-    /** Sets `delegated`, which is durable on return. @throws if the disk fails. */
-    learnDelegated(): void
   }
   /** Returns the facts about this process that `status` reports. */
   resources(): {

@@ -117,7 +117,6 @@ function ordersOf(cluster: SimCluster) {
     moveHead: (chain: string, name: string) => cluster.operator.moveHead(chain, name),
     /** Orders that members are moved to even out the work of the servers. */
     balance: () => cluster.operator.balance(),
-    setSessionTimeout: (ms: number) => cluster.operator.setSessionTimeout(ms),
   }
 }
 

@@ -19,8 +19,6 @@ export interface ClusterShape {
   readonly durability: Durability
   readonly replication: Replication
   readonly sessionTimeoutMs: number
-  /** Whether data servers adopt the cluster's session timeout instead of their own. Default: false. */
-  readonly followsTimeout?: boolean
   /** Range of a client's pause between an answer and its next request. */
   readonly thinkMs: readonly [number, number]
   /**

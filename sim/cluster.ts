@@ -265,7 +265,7 @@ export class SimCluster extends World {
       process,
       diskModel: this.diskModel,
       coordinators: this.coordinatorNames,
-      sessionTimeoutMs: this.shape.followsTimeout ? null : sessionTimeoutMs,
+      sessionTimeoutMs,
       durability,
       codec,
       ...(this.shape.sites && { site: siteOf(this.shape.sites, process.name) }),

@@ -93,15 +93,6 @@ export class SimOperator {
     }
   }
 
-  /** Does what `catenary settings --session-timeout` does. It is tried once. */
-  setSessionTimeout(sessionTimeoutMs: number): void {
-    if (this.#session === null || this.#isRecovering) return
-    this.process.kernel.scheduler.promised()
-    changeCluster(this.#session, () => ({ sessionTimeoutMs })).catch((error) => {
-      if (!isCoordinatorError(error)) throw error
-    })
-  }
-
   /** Does what `catenary scale --chains` does, also while slots move. It is tried once. */
   scaleChains(count: number): void {
     if (this.#session === null || this.#isRecovering) return

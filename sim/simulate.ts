@@ -73,7 +73,6 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     shape: {
       ...shape,
       clients: plan.clients,
-      followsTimeout: plan.kinds.includes('session-timeout'),
       // Pipelining clients check the order of their writes by comparing versions, which works only if no
       // write is lost. So a run in which faults may lose writes has no pipelining clients.
       pipeliningClients: promisesOf(plan).writesStay ? shape.pipeliningClients : 0,
@@ -121,7 +120,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     pipeliningClients: rng.fork('pipelines').pick([0, 2]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
     trustedCaches: rng.fork('trust').chance(0.5),
-    delegationMs: rng.fork('delegations').pick([1_000, 4_000]),
+    delegationMs: rng.fork('delegations').pick([1_000, 3_000]),
     lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),
     echoShare: rng.fork('echoes').pick([0, 0.3, 1]),
     edgeShare: edges.pick([0.02, 0.1, 0.3]),

@@ -68,7 +68,8 @@ function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
   }))
   const ofServers = servers.map(({ server, status }) => ({
     process: server,
-    state: status === null ? 'does not answer' : status.leaseMs > 0 ? 'has a lease' : 'has no lease',
+    state:
+      status === null ? 'does not answer' : status.hearsCoordinators ? 'connected' : 'without coordinators',
     version: status?.version ?? null,
     freeMiB: status?.disk ? Math.round(status.disk.freeBytes / MIB) : null,
     memoryMiB: status === null ? null : Math.round(status.residentBytes / MIB),

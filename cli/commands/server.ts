@@ -1,3 +1,4 @@
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { command } from '../command.ts'
 import { insecureOption, refuseOpenBind } from '../open-binds.ts'
@@ -29,9 +30,9 @@ export const serverCommand = command({
     'session-timeout': number(
       'Milliseconds after which this server is considered dead if it is silent. Default: as the cluster has it when this server starts (catenary settings)',
     ),
-    'coordinator-tick': numberOr(
-      0,
-      'Only with Apache ZooKeeper: its tickTime in milliseconds, by which a renewal may reach its leader late',
+    'delegation-time': numberOr(
+      CHAIN_LIMITS.delegationMs,
+      'Milliseconds for which a client may answer reads from its cache. While clients cache, a failover takes up to this much longer',
     ),
     'join-rate': numberOr(
       10,
@@ -66,7 +67,7 @@ export const serverCommand = command({
         zone: args.zone,
         site: args.site,
         sessionTimeoutMs: args['session-timeout'] ?? null,
-        touchLagMs: args['coordinator-tick'],
+        delegationMs: args['delegation-time'],
         coordinators: splitList(args.coordinator),
         clusterName: args.cluster,
         transport: args.transport,

@@ -11,7 +11,7 @@ import { managerView } from '../manager-view.ts'
 import { number, text } from '../option-kinds.ts'
 import { say, sayJson, table } from '../output.ts'
 import { checkPlacement, parsePlacement } from '../placement.ts'
-import { notYetTimed, timeoutRemarks } from '../session-timeouts.ts'
+import { timeoutRemarks } from '../session-timeouts.ts'
 import { jsonOption } from '../store.ts'
 import { waitFor } from '../wait-for.ts'
 import { refuseWeaker, yesOption } from '../weaker.ts'
@@ -49,11 +49,11 @@ export const settingsCommand = command({
     '$0 settings': 'each setting, and since when or where it applies',
     '$0 settings --durability sync': 'returns when every server syncs each write before it counts',
     '$0 settings --placement b:2,a:1': 'the heads, and one more member of each chain, move to site b',
-    '$0 settings --session-timeout 5000': 'returns when every server has a session of that length',
+    '$0 settings --session-timeout 5000': 'applies to each server from its next start',
   },
   epilogue: [
     'replicas, placement, auto-balance and demote-slow: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
-    'session-timeout: at each server from the moment at which its registration has moved to a new session; this command waits for that. A server that was started with --session-timeout keeps its own.',
+    'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout: at each server as soon as it hears of the change. Four round trips are added to it.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
@@ -75,10 +75,8 @@ export const settingsCommand = command({
         checkChange(before, change)
         refuseWeaker(before.options, { ...before.options, ...change }, args.yes)
         await changeCluster(client, () => change)
-        const late = (tree: ClusterTree) =>
-          (durability === undefined ? null : notYetDurable(tree)) ??
-          (sessionTimeoutMs === undefined ? null : notYetTimed(tree))
-        await waitFor(client, late, 'The servers that run follow by themselves')
+        if (durability !== undefined)
+          await waitFor(client, notYetDurable, 'The servers that run follow by themselves')
       }
       const tree = await readClusterTree(client)
       if (args.json) sayJson(tree.options)

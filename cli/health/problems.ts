@@ -4,7 +4,6 @@ import type { ServerStatus } from '../../client/index.ts'
 import { alarmsOf, type ChainPicture, lagOf, notesOf, statusesOf } from '../cluster-status.ts'
 import type { ClusterTree } from '../cluster-tree.ts'
 import type { SeenMember } from '../look-at-members.ts'
-import { notYetTimed } from '../session-timeouts.ts'
 
 export interface SeenCoordinator extends SeenMember {
   /** The coordinator's version, or null if it does not report one. */
@@ -42,8 +41,7 @@ export function problemsOf(findings: Findings): string[] {
     ...alarmsOf(chains, servers),
     ...versionProblems(findings),
     ...chains.flatMap(chainProblems),
-    ...leaseProblems(findings),
-    ...timeoutProblems(findings),
+    ...cutOffServers(findings),
     ...certificateProblems(findings),
   ]
 }
@@ -115,21 +113,16 @@ function chainProblems(picture: ChainPicture): string[] {
 }
 
 /**
- * Reports data servers that have no read lease although the coordinators work. While the coordinators are
- * down, no server has a lease, so that is not reported for each server.
+ * Reports data servers that do not reach the coordinators although these work. While the coordinators are
+ * down, no server reaches them, so that is not reported for each server.
  */
-function leaseProblems({ servers, coordinators }: Findings): string[] {
+function cutOffServers({ servers, coordinators }: Findings): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
-  return statusesOf(servers).flatMap(({ server, leaseMs }) =>
-    leaseMs === 0
-      ? [`${server} has no lease, so its strong reads are slow: can it reach the coordinators?`]
-      : [],
+  return statusesOf(servers).flatMap(({ server, hearsCoordinators }) =>
+    hearsCoordinators
+      ? []
+      : [`${server} does not reach the coordinators: it gets no lease, so its strong reads are slow`],
   )
-}
-
-function timeoutProblems({ tree }: Findings): string[] {
-  const late = tree === undefined ? null : notYetTimed(tree)
-  return late === null ? [] : [`session timeout: ${late}. If this lasts, the server's log tells why`]
 }
 
 const certificateProblems = ({ certificates }: Findings): string[] =>

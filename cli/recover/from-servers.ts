@@ -27,31 +27,25 @@ export async function hearServers(args: StoreArguments, addresses: readonly stri
 }
 
 const AGAIN_MS = 500
-const SLOW_ANSWER_MS = 2000
+/** A server that was connected to coordinators that have just stopped notices that within this time. */
+const NOTICE_MS = 3000
 
 /**
- * Asks the data servers for their status, repeatedly, until none of them holds a lease from the old
- * coordinators.
- * @throws if a lease is renewed. The old coordinators are then still alive, and new ones must not start
- * beside them.
+ * Asks the data servers for their status, repeatedly, until none of them hears the old coordinators or holds
+ * a lease from them.
+ * @throws if a server keeps hearing them. They are then still alive, and new ones must not start beside them.
  */
 export async function hearUnled(args: StoreArguments, addresses: readonly string[]): Promise<Heard> {
-  const ends = new Map<string, number>()
+  const startMs = performance.now()
   for (;;) {
+    const askedAfterMs = performance.now() - startMs
     const heard = await hearServers(args, addresses)
-    const leased = heard.statuses.filter(({ leaseMs }) => leaseMs > 0)
-    if (leased.length === 0) return heard
-    for (const { server, leaseMs } of leased) {
-      const endsMs = performance.now() + leaseMs
-      const before = ends.get(server) ?? endsMs
-      // If a server's lease now ends later than in its earlier answer, the lease was renewed. Tolerate a
-      // small difference, because a slow answer also makes a lease seem to end later.
-      if (endsMs > before + SLOW_ANSWER_MS)
-        throw new Error(
-          `${server} has a lease that is renewed: coordinators of this cluster are alive. If they are to be given up, stop them first`,
-        )
-      ends.set(server, before)
-    }
+    const led = heard.statuses.find(({ hearsCoordinators }) => hearsCoordinators)
+    if (led === undefined && heard.statuses.every(({ leaseMs }) => leaseMs === 0)) return heard
+    if (led !== undefined && askedAfterMs > Math.max(NOTICE_MS, led.cluster?.sessionTimeoutMs ?? 0))
+      throw new Error(
+        `${led.server} still has its session: coordinators of this cluster are alive. If they are to be given up, stop them first`,
+      )
     await sleep(AGAIN_MS)
   }
 }

@@ -46,8 +46,19 @@ export async function createCluster(client: CoordinatorClient, options: ClusterO
 
 /** Creates the parents of the znodes that servers and managers write. */
 export async function ensureFolders(client: CoordinatorClient): Promise<void> {
-  const { servers, incarnations, health, chains, manager, drain, orders, slotOrders } = PATHS
-  for (const path of [servers, incarnations, health, chains, manager, drain, orders, slotOrders])
+  const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } = PATHS
+  for (const path of [
+    servers,
+    incarnations,
+    leases,
+    fences,
+    health,
+    chains,
+    manager,
+    drain,
+    orders,
+    slotOrders,
+  ])
     await client.ensurePath(path)
 }
 

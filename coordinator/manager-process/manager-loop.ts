@@ -26,6 +26,7 @@ import { plan } from '../manager/planner.ts'
 import { isAtRest } from '../manager/rest.ts'
 import {
   type ChainNote,
+  type FenceWrite,
   type ManagerView,
   type MoveNote,
   newPlannerState,
@@ -38,7 +39,7 @@ import { Candidacy } from './candidacy.ts'
 import { closeTree } from './close-tree.ts'
 import { createCluster, ensureFolders, type FoundCluster, readCluster } from './cluster-znode.ts'
 import { Pace } from './pace.ts'
-import { stepsOf } from './proposal-steps.ts'
+import { fenceStepsOf, stepsOf } from './proposal-steps.ts'
 import { CLUSTER_QUOTA, guardQuota } from './quota-guard.ts'
 import type { ManagerStatus } from './status.ts'
 import { ownPart, TreeMirror } from './tree-mirror.ts'
@@ -239,6 +240,7 @@ export class ManagerLoop implements Manager {
 
   async #round(): Promise<Until> {
     this.#pace.isUrgent = false
+    this.#pace.wakeAtMs = Number.POSITIVE_INFINITY
     this.#term ??= this.#newTerm()
     const term = this.#term
     const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster
@@ -387,10 +389,13 @@ export class ManagerLoop implements Manager {
     this.#tell(next)
     this.#move = next.move
     const progress = next.move?.isStalled === false ? [{ ...next.move, isProgress: true }] : []
-    this.#pace.isUrgent =
+    const isMoving =
       next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
+    this.#pace.isUrgent = isMoving || next.fences.some(({ isRaised }) => isRaised)
+    this.#pace.wakeAtMs = next.wakeAtMs
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     await Promise.all([
+      ...next.fences.map((fence) => this.#writeFence(fence, cluster)),
       ...next.proposals.map((proposal) => this.#write(proposal, cluster)),
       ...next.refusedResets.map((refused) => this.#refuseReset(refused)),
       ...next.doneOrders.map((order) => this.#endOrder(order)),
@@ -417,6 +422,15 @@ export class ManagerLoop implements Manager {
         this.#isBehind = true
         throw error
       }
+    }
+  }
+
+  async #writeFence(fence: FenceWrite, cluster: FoundCluster): Promise<void> {
+    try {
+      await this.#client.multi(fenceStepsOf(fence, cluster))
+      this.#logger.debug(`the fence of ${fence.server} is ${fence.isRaised ? 'raised' : 'lifted'}`)
+    } catch (error) {
+      if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error // the view was old
     }
   }
 

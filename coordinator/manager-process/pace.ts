@@ -9,10 +9,12 @@ const GATHER_MS = 10
 /** Decides when the manager plans again: soon after a znode has changed, or when some time has passed. */
 export class Pace {
   /**
-   * Whether clients are waiting for the manager's next decision, as they do during a move of hash slots. The
-   * manager then plans without the `GATHER_MS` delay.
+   * Whether clients are waiting for the manager's next decision, as they do during a move of hash slots and
+   * after a fence was raised. The manager then plans without the `GATHER_MS` delay.
    */
   isUrgent = false
+  /** The time at which the manager plans at the latest, because a lease ends then. */
+  wakeAtMs = Number.POSITIVE_INFINITY
   readonly #timers: Timers
   #isStopped = false
   #isWoken = false
@@ -42,8 +44,10 @@ export class Pace {
 
   /** Resolves after the next change, and at the latest after `ms`. */
   async untilNextRound(ms: number): Promise<void> {
-    const gatheredMs = this.#timers.nowMs() + (this.isUrgent ? 0 : GATHER_MS)
-    if (!this.#isWoken) await this.#untilWoken(ms)
+    const nowMs = this.#timers.nowMs()
+    const leftMs = Math.max(0, Math.ceil(this.wakeAtMs - nowMs))
+    const gatheredMs = nowMs + Math.min(this.isUrgent ? 0 : GATHER_MS, leftMs)
+    if (!this.#isWoken) await this.#untilWoken(Math.min(ms, leftMs))
     await this.pause(gatheredMs - this.#timers.nowMs())
     this.#isWoken = false
   }

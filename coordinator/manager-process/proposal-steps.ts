@@ -1,7 +1,7 @@
 import type { MultiStep } from '../../client/coordinator/api.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { chainPath, PATHS, resetPath, syncedPath } from '../../runtime/cluster-znodes.ts'
-import type { Proposal } from '../manager/view.ts'
+import { chainPath, fencePath, PATHS, resetPath, syncedPath } from '../../runtime/cluster-znodes.ts'
+import type { FenceWrite, Proposal } from '../manager/view.ts'
 import type { FoundCluster } from './cluster-znode.ts'
 
 /**
@@ -9,7 +9,7 @@ import type { FoundCluster } from './cluster-znode.ts'
  * the configuration has changed since the manager read it.
  */
 export function stepsOf(proposal: Proposal, { options, version }: FoundCluster): MultiStep[] {
-  const { chain, config, expectedVersion, pair, step, reason } = proposal
+  const { chain, config, expectedVersion, pair, fenced = [], step, reason } = proposal
   const path = chainPath(chain)
   // The reason is stored for people who read the znode, and for the log output of the chain's head. It is not
   // part of the configuration.
@@ -18,6 +18,10 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
   // Also check the version of the cluster's znode. Checking only the chain's znode is not enough: if all
   // znodes were lost and created again, the new chain znode may have the old one's version by chance.
   const steps: MultiStep[] = [{ type: 'check', path: PATHS.cluster, version }]
+  // Another manager may have lifted the fence of a dropped member, which may have a new lease since.
+  // Rule: drop-ignores-fence
+  for (const fence of fenced)
+    steps.push({ type: 'check', path: fencePath(fence.server), version: fence.version })
   if (expectedVersion === -1)
     steps.push({ type: 'create', path, data: json }, { type: 'create', path: syncedPath(chain), data: null })
   else steps.push({ type: 'setData', path, data: json, version: expectedVersion })
@@ -28,4 +32,13 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
   // Delete the operator's reset order in the same transaction, so that the chain cannot be reset twice.
   if (step === 'reset') steps.push({ type: 'delete', path: resetPath(chain) })
   return steps
+}
+
+/** Returns the transaction that raises or lifts a fence, unless it has changed since the manager read it. */
+export function fenceStepsOf({ server, isRaised, version }: FenceWrite, cluster: FoundCluster): MultiStep[] {
+  const [path, data] = [fencePath(server), JSON.stringify({ isRaised })]
+  return [
+    { type: 'check', path: PATHS.cluster, version: cluster.version },
+    version === -1 ? { type: 'create', path, data } : { type: 'setData', path, data, version },
+  ]
 }

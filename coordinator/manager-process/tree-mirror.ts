@@ -17,14 +17,18 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import type { Probation } from '../../protocol/probation.ts'
 import {
   chainFromJson,
   chainPath,
   drainFromData,
   drainPath,
+  fenceFromJson,
+  fencePath,
   healthFromJson,
   healthPath,
+  leasePath,
   ordersFromData,
   ownerFromJson,
   PATHS,
@@ -36,13 +40,14 @@ import {
   serverPath,
   slotOrderFromJson,
   slotOrderPath,
+  statedMsFromJson,
   syncedPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ChainView, DrainOrder, ManagerView, Orders, SlotOrder } from '../manager/view.ts'
+import type { ChainView, DrainOrder, FenceView, ManagerView, Orders, SlotOrder } from '../manager/view.ts'
 
 type TreeView = Pick<
   ManagerView,
-  'chains' | 'servers' | 'drains' | 'orders' | 'silent' | 'health' | 'probations' | 'slotOrders'
+  'chains' | 'servers' | 'drains' | 'orders' | 'fences' | 'health' | 'probations' | 'slotOrders'
 >
 
 interface Cell<Value> {
@@ -67,11 +72,6 @@ export class TreeMirror {
    * two refreshes.
    */
   readonly #said = new WeakMap<Znode, unknown>()
-  /**
-   * The zxid (ZooKeeper's transaction number) at which a server last registered or unregistered, or null if
-   * it must be read again.
-   */
-  #lastMoveZxid: number | null = null
   /** The result of the last refresh. */
   #view: TreeView | null = null
 
@@ -108,8 +108,9 @@ export class TreeMirror {
   async #readTree(): Promise<TreeView> {
     const chainIds = (await this.#list(PATHS.chains)).map(asChainId)
     const heads = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
-    const { servers, silent } = await this.#readServers()
-    const [health, probations, drains, orders, slotOrders, ...reports] = await Promise.all([
+    const servers = await this.#readServers()
+    const [fences, health, probations, drains, orders, slotOrders, ...reports] = await Promise.all([
+      this.#readFences(),
       this.#readHealth(servers),
       this.#readProbations(),
       this.#readDrains(),
@@ -122,8 +123,8 @@ export class TreeMirror {
       const head = heads[i]
       if (head) chains.set(chain, { ...head, reports: reports[i] ?? [] })
     }
-    this.#forgetExcept(chainIds, { servers, drains, slotOrders })
-    return { chains, servers, drains, orders, silent, health, probations, slotOrders }
+    this.#forgetExcept(chainIds, { servers, fences, drains, slotOrders })
+    return { chains, servers, drains, orders, fences, health, probations, slotOrders }
   }
 
   async #readChain(chain: ChainId): Promise<Omit<ChainView, 'reports'> | null> {
@@ -139,13 +140,10 @@ export class TreeMirror {
     }
   }
 
-  async #readServers(): Promise<{ servers: Map<ServerId, ServerRegistration>; silent: Set<ServerId> }> {
-    if (cellOf(this.#children, PATHS.servers).dirty) this.#lastMoveZxid = null
+  async #readServers(): Promise<Map<ServerId, ServerRegistration>> {
     const ids = await this.#list(PATHS.servers)
-    this.#lastMoveZxid ??= (await this.#client.exists(PATHS.servers))?.pzxid ?? null
     const znodes = await Promise.all(ids.map((id) => this.#read(serverPath(id))))
     const servers = new Map<ServerId, ServerRegistration>()
-    const silent = new Set<ServerId>()
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
       const registration = znode ? this.#saidBy(znode, registrationFromJson) : null
@@ -153,9 +151,28 @@ export class TreeMirror {
       // that id would be counted twice.
       if (registration?.server !== id) continue
       servers.set(registration.server, registration)
-      if (znode && znode.stat.mzxid < (this.#lastMoveZxid ?? 0)) silent.add(registration.server)
     }
-    return { servers, silent }
+    return servers
+  }
+
+  async #readFences(): Promise<Map<ServerId, FenceView>> {
+    const servers = (await this.#list(PATHS.fences)).map(asServerId)
+    const fences = await Promise.all(servers.map((server) => this.#readFence(server)))
+    return new Map(servers.flatMap((server, i) => (fences[i] ? [[server, fences[i]] as const] : [])))
+  }
+
+  /**
+   * Reads a fence, and then the lease behind it if it is raised. In this order, the lease is the last one
+   * that the server can have. Other leases are not watched, so a renewal does not wake the manager.
+   */
+  async #readFence(server: ServerId): Promise<FenceView | null> {
+    const znode = await this.#read(fencePath(server))
+    if (znode === null) return null
+    const { isRaised } = this.#saidBy(znode, fenceFromJson)
+    // Rule: lease-read-before-fence
+    const lease = isRaised ? await this.#read(leasePath(server), 'also when missing') : null
+    const leaseMs = lease === null ? LEASE_MS_MAX : this.#saidBy(lease, statedMsFromJson)
+    return { isRaised, version: znode.stat.version, leaseMs }
   }
 
   async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {
@@ -302,12 +319,19 @@ export class TreeMirror {
 
   #forgetExcept(
     chains: readonly ChainId[],
-    { servers, drains, slotOrders = [] }: Pick<TreeView, 'servers' | 'drains' | 'slotOrders'>,
+    {
+      servers,
+      fences,
+      drains,
+      slotOrders = [],
+    }: Pick<TreeView, 'servers' | 'fences' | 'drains' | 'slotOrders'>,
   ): void {
     const keptChains = new Set<string>(chains)
     const isKept = (path: string) => {
       const [, , kind, id = '', , server] = path.split('/')
       if (kind === 'servers') return id === '' || servers.has(asServerId(id))
+      if (kind === 'fences') return id === '' || fences.has(asServerId(id))
+      if (kind === 'leases') return fences.get(asServerId(id))?.isRaised === true
       if (kind === 'slots') return id === '' || slotOrders.some(({ name }) => name === id)
       if (kind === 'orders')
         return id === '' || this.#children.get(PATHS.orders)?.value?.includes(id) === true

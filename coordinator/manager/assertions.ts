@@ -7,7 +7,7 @@ import {
 } from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { joinRanges, slotsIn } from '../../protocol/slots.ts'
-import { isLive, isOfOtherCluster, type ManagerView, type Proposal, validReport } from './view.ts'
+import { droppedBy, isLive, isOfOtherCluster, type ManagerView, type Proposal, validReport } from './view.ts'
 
 /**
  * Checks a proposed chain configuration against the safety rules. The check shares no state with the planner:
@@ -56,6 +56,16 @@ export function checkProposal(view: ManagerView, proposal: Proposal): void {
   }
 }
 
+/** Checks that a proposal drops a member only while that server's fence is raised. */
+export function checkFenced(view: ManagerView, proposal: Proposal): void {
+  for (const server of droppedBy(view, proposal)) {
+    const fence = view.fences.get(server)
+    const checked = proposal.fenced?.find((one) => one.server === server)
+    const isFenced = fence?.isRaised === true && checked?.version === fence.version
+    invariant('ReadUnderLease', isFenced, () => `${server} is dropped without its fence: ${story(proposal)}`)
+  }
+}
+
 /**
  * Checks the rules for moving hash slots:
  * - Slots change only in a proposal that writes two chains at once.
@@ -87,7 +97,7 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
 
 /**
  * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
- * each dropped member is dead, or has reported that it no longer answers requests.
+ * each dropped member is dead, or was marked as leaving.
  */
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const after = proposal.config
@@ -101,14 +111,8 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
     JSON.stringify(after.members) === JSON.stringify(rotated(before.members))
   invariant('UpdatePropagation', inOrder || isRotation, () => `members changed positions: ${story(proposal)}`)
   for (const member of before.members) {
-    if (remaining.includes(member) || !isLive(view, member)) continue
-    const said = validReport(reports, before, member)?.state
-    const silent = said === 'failed' ? member.leaving || !member.serving : said === 'left' && member.leaving
-    invariant(
-      'ReadUnderLease',
-      silent,
-      () => `${member.server} is alive and has not left: ${story(proposal)}`,
-    )
+    const mayGo = remaining.includes(member) || member.leaving || !isLive(view, member)
+    invariant('ReadUnderLease', mayGo, () => `${member.server} was not asked to leave: ${story(proposal)}`)
   }
   const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
   const returns = servingMembers(after).some((member) => isReturn(view, before, member))

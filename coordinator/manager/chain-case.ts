@@ -19,7 +19,7 @@ export interface ChainCase {
   readonly config: ChainConfig
   readonly reports: readonly ReplicaReport[]
   readonly liveServing: readonly Member[]
-  /** Whether the manager was elected so recently that it must not remove members yet. */
+  /** Whether the manager was elected so recently that some servers may not have registered yet. */
   readonly inGrace: boolean
   /** Records why the chain is waiting, for operators. */
   readonly wait: (reason: string) => void

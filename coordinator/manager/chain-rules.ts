@@ -12,15 +12,15 @@ import {
   stayingMembers,
   wantedOf,
   withMember,
-  without,
 } from './chain-case.ts'
+import { dropLeaving, keepOneStaying, markFailedNewcomer, markGone } from './drop-rules.ts'
 import { cancelBlamedJoin, demoteSlow, dropBlamed } from './health-rules.ts'
 import { comeBack } from './last-member.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
 import { raiseProtocolVersion } from './protocol-version.ts'
 import { moveHead, releaseSurplus, replacesMember, rotateChain } from './shape-rules.ts'
 import { orderSites, returnToSite } from './site-rules.ts'
-import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
+import { isDraining, isLive } from './view.ts'
 
 type Rule = (chain: ChainCase) => Change | null
 
@@ -31,10 +31,10 @@ type Rule = (chain: ChainCase) => Change | null
  */
 const RULES: readonly Rule[] = [
   markServing,
-  dropGone,
   keepOneStaying,
-  dropFailedNewcomer,
-  dropLeft,
+  markGone,
+  markFailedNewcomer,
+  dropLeaving,
   dropBlamed,
   cancelBlamedJoin,
   tendJoiner,
@@ -80,99 +80,6 @@ function markServing(chain: ChainCase): Change | null {
   }
 }
 
-/**
- * Drops members whose sessions with the coordinators have expired. That is safe: a member answers reads only
- * under a lease, which expires before its session does (ARCHITECTURE §5).
- */
-function dropGone(chain: ChainCase): Change | null {
-  const { config, view } = chain
-  const gone = config.members.filter((member) => !isLive(view, member))
-  if (gone.length === 0) return null
-  const who = gone.map(({ server }) => server).join(', ')
-  if (chain.inGrace) {
-    chain.wait(`${config.chain} misses ${who}; a manager just elected removes nobody yet`)
-    return null
-  }
-  const silent = gone.some(({ serving }) => serving) ? silentMembers(chain) : []
-  if (silent.length > 0) {
-    const others = silent.map(({ server }) => server).join(', ')
-    chain.wait(`${config.chain} misses ${who}; it goes on without once the manager has heard from ${others}`)
-    return null
-  }
-  const members = without(config, gone)
-  const allLeave = members.every((member) => !member.serving || member.leaving)
-  const returned = gone.filter(({ server }) => view.servers.has(server)).map(({ server }) => server)
-  const why = returned.length === gone.length ? 'restarted, or lost its session' : 'has lost its session'
-  return {
-    step: 'drop-gone',
-    members: allLeave ? members.map((member) => ({ ...member, leaving: false })) : members,
-    joining: config.joining && isLive(view, config.joining) ? config.joining : null,
-    reason: `${who} ${why}: dropped from ${config.chain}; ${members.map(({ server }) => server).join(' -> ')} remain`,
-  }
-}
-
-/**
- * Returns the members that may have died together with those whose sessions have already expired. While this
- * list is not empty, the manager drops no member, because a dropped member is not allowed to restore the
- * chain. For example:
- * 1. n1, n2 and n3 are killed at the same moment. The session of n1 expires first.
- * 2. Without n1, the chain would be n2 -> n3, and soon n3 alone. Then only n3 could restore it.
- * 3. If all three stay in the chain, any of them can restore it, because each has every acknowledged write.
- *
- * The manager waits for at most two session timeouts. A session that lasts longer belongs to a live server.
- */
-function silentMembers({ view, state, config, liveServing }: ChainCase): Member[] {
-  const sinceMs = state.missingSinceMs.get(config.chain) ?? view.nowMs
-  if (view.nowMs - sinceMs >= 2 * sessionTimeoutOf(view)) return []
-  return liveServing.filter(({ server }) => view.silent.has(server))
-}
-
-/**
- * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps
- * serving. This can happen when an operator asks one member to leave and the other members then die.
- */
-function keepOneStaying(chain: ChainCase): Change | null {
-  const { config, liveServing } = chain
-  if (!liveServing.every(({ leaving }) => leaving)) return null
-  const kept = liveServing.map(({ server }) => server).join(', ')
-  return {
-    step: 'stay',
-    members: config.members.map((member) => ({ ...member, leaving: false })),
-    reason: `${kept} must stay: nobody else serves ${config.chain}`,
-  }
-}
-
-function dropFailedNewcomer(chain: ChainCase): Change | null {
-  const { config } = chain
-  const failed = config.members.find((member) => !member.serving && stateOf(chain, member) === 'failed')
-  if (!failed) return null
-  return {
-    step: 'drop-failed',
-    members: without(config, [failed]),
-    reason: `${failed.server} cannot take part: dropped from ${config.chain} before it served`,
-  }
-}
-
-/**
- * Drops a member that was asked to leave, once it reports `left` and so answers no more requests. A report of
- * `failed` in the same epoch also counts, because a failed member answers no requests either.
- */
-function dropLeft(chain: ChainCase): Change | null {
-  const { config } = chain
-  const left = config.members.find((member) => {
-    const said = stateOf(chain, member)
-    // Rule: dropped-before-it-left
-    const hasStopped = said === 'left' || said === 'failed'
-    return member.leaving && hasStopped && othersServing(chain, member).length > 0
-  })
-  if (!left) return null
-  return {
-    step: 'drop-left',
-    members: without(config, [left]),
-    reason: `${left.server} has stopped answering: dropped from ${config.chain}`,
-  }
-}
-
 function tendJoiner(chain: ChainCase): Change | null {
   const { config, view } = chain
   const { joining } = config
@@ -182,7 +89,7 @@ function tendJoiner(chain: ChainCase): Change | null {
     joining: null,
     reason: `${joining.server} ${why}: it no longer joins ${config.chain}`,
   })
-  if (!isLive(view, joining)) return chain.inGrace ? null : cancel('is gone')
+  if (!isLive(view, joining)) return cancel('is gone')
   const said = stateOf(chain, joining)
   if (said === 'failed') return cancel('failed to catch up')
   if (isDraining(view, joining.server)) return cancel('is being drained')
@@ -217,12 +124,11 @@ function demoteFailed(chain: ChainCase): Change | null {
 
 /** Starts a join if the chain has too few members. Servers join at the tail, one at a time. */
 function addJoiner(chain: ChainCase): Change | null {
-  const { config, load, state, view } = chain
+  const { config, load } = chain
   if (config.joining || config.members.some(({ serving }) => !serving)) return null
-  // If a member is leaving although it is healthy (see `release`), wait for it. It can rejoin in a moment and
-  // still has its data, whereas another server would have to copy all data.
-  const released = config.members.find(({ server }) => server === state.releases.get(config.chain))
-  if (released?.leaving && isLive(view, released)) return null
+  // Wait until a leaving member has been dropped. It may rejoin in a moment and still has its data, whereas
+  // another server would have to copy all data.
+  if (someoneLeaves(chain)) return null
   const search = searchOf(chain)
   const wanted = wantedOf(chain)
   const missing = wanted - search.staying.length

@@ -3,10 +3,17 @@ import { VERSIONS } from '../../protocol/versions.ts'
 /** Timeouts and limits of the planner. All durations are in milliseconds. */
 export interface PlannerLimits {
   /**
-   * A newly elected manager removes no member for this long, so that live servers have time to renew their
-   * registrations. Null means one session timeout.
+   * For this long, a newly elected manager starts no slot move and restores no chain that is down, so that
+   * live servers have time to register. Null means one session timeout. Drops do not wait for it.
    */
   readonly graceMs: number | null
+  /**
+   * The longest wait for a sign of life from the members that stay, before another one is dropped. Null means
+   * two session timeouts.
+   */
+  readonly signOfLifeMs: number | null
+  /** The longest wait for a member that leaves on purpose to finish its writes. */
+  readonly leaveMs: number
   /**
    * The longest time that the manager waits for servers to register before it creates the chains. After that
    * it creates them even with fewer than `replicationFactor` members.
@@ -88,6 +95,8 @@ export interface PlannerLimits {
 
 export const PLANNER_LIMITS: PlannerLimits = {
   graceMs: null,
+  signOfLifeMs: null,
+  leaveMs: 2_000,
   gatherMs: 10_000,
   quietMs: 2_000,
   hearingMs: 500,

@@ -2,7 +2,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { observeDrag } from './drag.ts'
 import { observeProbations } from './probation.ts'
-import { type ChainView, isLive, type ManagerView, type PlannerState, validReport } from './view.ts'
+import { type ChainView, type ManagerView, type PlannerState, validReport } from './view.ts'
 
 /**
  * Updates the planner's timers from what the znodes show. It does not use the planner's own proposals, for
@@ -12,7 +12,7 @@ import { type ChainView, isLive, type ManagerView, type PlannerState, validRepor
 export function observe(view: ManagerView, state: PlannerState): void {
   for (const chainView of view.chains.values()) {
     if (!chainView.config) continue
-    observeMissing(view, state, chainView.config)
+    observeLeaving(view, state, chainView.config)
     observeFailures(view, state, chainView.config, chainView)
     observeYielding(view, state, chainView.config)
     if (chainView.config.joining) state.rejoins.delete(chainView.config.chain)
@@ -28,9 +28,13 @@ export function observe(view: ManagerView, state: PlannerState): void {
     if (untilMs <= view.nowMs) state.rotationBackoffs.delete(chain)
 }
 
-function observeMissing(view: ManagerView, { missingSinceMs }: PlannerState, config: ChainConfig): void {
-  if (config.members.every((member) => isLive(view, member))) missingSinceMs.delete(config.chain)
-  else if (!missingSinceMs.has(config.chain)) missingSinceMs.set(config.chain, view.nowMs)
+function observeLeaving(view: ManagerView, { leavingSinceMs }: PlannerState, config: ChainConfig): void {
+  const keys = config.members
+    .filter(({ leaving }) => leaving)
+    .map(({ server }) => `${config.chain}/${server}`)
+  for (const key of leavingSinceMs.keys())
+    if (key.startsWith(`${config.chain}/`) && !keys.includes(key)) leavingSinceMs.delete(key)
+  for (const key of keys) if (!leavingSinceMs.has(key)) leavingSinceMs.set(key, view.nowMs)
 }
 
 function observeYielding(view: ManagerView, { yieldingSinceMs }: PlannerState, config: ChainConfig): void {

@@ -6,12 +6,13 @@
  */
 
 import { type ChainConfig, serversOf } from '../../protocol/chain-config.ts'
-import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
+import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkProposal } from './assertions.ts'
 import { isBalancing, isSteady, nextMove, rotationBackoffNote } from './balance.ts'
 import { type ChainCase, type Change, join } from './chain-case.ts'
 import { nextChange } from './chain-rules.ts'
+import { observeFences, throughFences } from './fences.ts'
 import { observe } from './memory.ts'
 import { isMoveOverdue, moveNoteOf, pauseNoteOf, watchMove } from './move-watch.ts'
 import {
@@ -63,6 +64,7 @@ const RECOVER = '`catenary coordinator recover --from-servers ...` brings the co
 export function plan(tree: ManagerView, state: PlannerState = newPlannerState()): Plan {
   const draft: Draft = {
     proposals: [],
+    leaving: [],
     waiting: [],
     misplaced: [],
     refusedResets: [],
@@ -73,6 +75,7 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
   }
   const view = withoutOtherClusters(tree, draft)
   observe(view, state)
+  observeFences(view, state)
   const load = Load.of(view)
   const wanted = chainIds(view.options.chainCount)
   const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
@@ -97,7 +100,13 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
   }
   if (isBalancing(view) && draft.proposals.length === 0) planBalance(view, state, load, draft)
   const probations = [...state.probations.values()].map(({ record }) => record)
-  return { probations, demoted: probationNotes(view, state), ...draft }
+  const { leaving, proposals, ...notes } = draft
+  return {
+    probations,
+    demoted: probationNotes(view, state),
+    ...notes,
+    ...throughFences(view, state, { proposals, leaving }),
+  }
 }
 
 /** Moves one member to balance the servers' load, if all chains are healthy. */
@@ -182,6 +191,8 @@ function withoutOtherClusters(view: ManagerView, draft: Draft): ManagerView {
 
 interface Draft {
   readonly proposals: Proposal[]
+  /** The servers that are marked as leaving, and so are to be fenced. */
+  readonly leaving: ServerId[]
   readonly waiting: ChainNote[]
   readonly misplaced: ChainNote[]
   readonly refusedResets: ChainNote[]
@@ -302,6 +313,9 @@ function planChange(
     endMove: (reason) => draft.endedMoves.push({ chain: config.chain, reason }),
   }
   const change = nextChange(chainCase)
+  if (chainCase.liveServing.length > 0)
+    for (const { server, leaving } of change?.members ?? config.members)
+      if (leaving) draft.leaving.push(server)
   const crowded = change ? null : (whereUnplaced(view, config) ?? whereCrowded(view, config))
   if (crowded !== null) draft.misplaced.push({ chain: config.chain, reason: crowded })
   if (!change) return

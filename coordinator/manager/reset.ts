@@ -8,7 +8,8 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
 /**
  * Carries out an operator's reset. This is the only way to restore a chain from a server that was not among
  * its last serving members. Data that only the replaced members had is lost. A reset is refused while a
- * member is alive, because that member may have newer data, and may still answer reads under its lease.
+ * member is alive, because that member may have newer data. It waits for the leases of the former members,
+ * like every drop.
  */
 export function resetChain(
   view: ManagerView,

@@ -7,12 +7,13 @@ import { isInGrace, type ManagerView, type Plan, type PlannerState } from './vie
 export function isAtRest(
   view: ManagerView,
   { hearings, drags, backoffs, rotationBackoffs, limits }: PlannerState,
-  { proposals, waiting, demoted, refusedResets, doneOrders, endedMoves, isBalanced, move }: Plan,
+  { proposals, fences, waiting, demoted, refusedResets, doneOrders, endedMoves, isBalanced, move }: Plan,
 ): boolean {
   const isBusy = [proposals, waiting, demoted, refusedResets, doneOrders, endedMoves].some(
     ({ length }) => length > 0,
   )
   if (isBusy || isBalanced || move !== null) return false
+  if (fences.length > 0 || [...view.fences.values()].some(({ isRaised }) => isRaised)) return false
   return (
     !isInGrace(view, { limits }) && hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
   )

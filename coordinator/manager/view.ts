@@ -2,6 +2,7 @@ import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
+import type { Fence } from '../../protocol/leases.ts'
 import type { Probation } from '../../protocol/probation.ts'
 import type { SlotRange } from '../../protocol/slots.ts'
 import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
@@ -53,6 +54,13 @@ export interface ChainView {
   readonly reset: ResetOrder | null
 }
 
+export interface FenceView extends Fence {
+  /** dataVersion of the fence's znode. */
+  readonly version: number
+  /** The length of the server's lease, as it was read after the fence. It is read only for a raised fence. */
+  readonly leaseMs: number
+}
+
 /**
  * The cluster as the manager sees it. `servers` must never be older than the configurations in `chains`,
  * because a member that was just added would then look dead. Thanks to this rule, a member that is missing
@@ -68,12 +76,8 @@ export interface ManagerView {
   /** The servers that an operator has ordered to leave all their chains, and how soon each must leave. */
   readonly drains: ReadonlyMap<ServerId, DrainOrder>
   readonly orders: Orders
-  /**
-   * Registered servers that may already be dead. Whenever any server registers or unregisters, every live
-   * server immediately renews its own registration. The servers in this set have not renewed theirs since the
-   * last such event.
-   */
-  readonly silent: ReadonlySet<ServerId>
+  /** The fence of each server that has one. */
+  readonly fences: ReadonlyMap<ServerId, FenceView>
   /**
    * What the registered servers have measured in their present incarnations. A server that has not reported
    * yet is missing. Absent: none has.
@@ -92,7 +96,6 @@ export type ProposalStep =
   | 'append'
   | 'serve'
   | 'drop-gone'
-  | 'drop-failed'
   | 'drop-left'
   | 'leave'
   | 'demote'
@@ -122,9 +125,18 @@ export interface Proposal extends ConfigWrite {
    * two chains at once.
    */
   readonly pair?: ConfigWrite
+  /** The fences of the dropped members. The transaction checks that they still have these versions. */
+  readonly fenced?: readonly { readonly server: ServerId; readonly version: number }[]
   readonly step: ProposalStep
   /** A sentence that explains the change to operators. */
   readonly reason: string
+}
+
+/** A fence to be raised or lifted by compare-and-set. */
+export interface FenceWrite extends Fence {
+  readonly server: ServerId
+  /** The dataVersion that the fence's znode must still have, or -1 if it must not exist. */
+  readonly version: number
 }
 
 export interface ChainNote {
@@ -143,6 +155,10 @@ export interface MoveNote extends ChainNote {
 export interface Plan {
   /** Each chain has at most one proposal. */
   readonly proposals: readonly Proposal[]
+  /** The fences to raise and to lift. They are written before the proposals. */
+  readonly fences: readonly FenceWrite[]
+  /** When the next lease ends that a drop waits for, or infinity if there is none. */
+  readonly wakeAtMs: number
   /** Chains that are waiting for something, each with the reason. */
   readonly waiting: readonly ChainNote[]
   /** Chains that lack members in a site, or are spread over fewer failure zones than are available. */
@@ -234,8 +250,10 @@ export interface PlannerState {
   moveEndedMs: number
   moveWatch: MoveWatch | null
   moveBackoff: MoveBackoff | null
-  /** Since when each chain has had a member whose session has ended. */
-  readonly missingSinceMs: Map<ChainId, number>
+  /** Since when each member has been marked as leaving. The key is `chain/server`. */
+  readonly leavingSinceMs: Map<string, number>
+  /** The newest raised fence of each server, and when this manager first saw it. */
+  readonly fencesSeen: Map<ServerId, { readonly version: number; readonly atMs: number }>
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
   /**
@@ -269,7 +287,8 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   moveEndedMs: Number.NEGATIVE_INFINITY,
   moveWatch: null,
   moveBackoff: null,
-  missingSinceMs: new Map(),
+  leavingSinceMs: new Map(),
+  fencesSeen: new Map(),
   emptySinceMs: new Map(),
   hearings: new Map(),
   drags: new Map(),
@@ -299,7 +318,7 @@ export const isOfOtherCluster = ({ options }: ManagerView, { clusterId }: Server
 export const sessionTimeoutOf = ({ options, servers }: ManagerView): number =>
   Math.max(options.sessionTimeoutMs, ...[...servers.values()].map((server) => server.sessionTimeoutMs ?? 0))
 
-/** Whether the manager was elected so recently that servers may not have renewed their registrations yet. */
+/** Whether the manager was elected so recently that some servers may not have registered yet. */
 export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean =>
   view.nowMs - view.electedAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
 
@@ -311,6 +330,15 @@ export const isLive = (
   view: ManagerView,
   who: { readonly server: ServerId; readonly incarnation: Incarnation },
 ) => view.servers.get(who.server)?.incarnation === who.incarnation
+
+/** Returns the servers whose members a proposal drops, or replaces by another incarnation. */
+export const droppedBy = ({ chains }: ManagerView, { chain, config }: Proposal): ServerId[] =>
+  (chains.get(chain)?.config?.members ?? [])
+    .filter(
+      (old) =>
+        !config.members.some((one) => one.server === old.server && one.incarnation === old.incarnation),
+    )
+    .map(({ server }) => server)
 
 /** The newest epoch of a chain that this server has seen, or 0 if it has seen none. */
 export const newestSeen = ({ holds, seen }: ServerRegistration, chain: ChainId): number =>

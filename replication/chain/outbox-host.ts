@@ -8,7 +8,7 @@ import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { asEpoch, type ChainId, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
-import { BaseHost, type Messages } from '../base-host.ts'
+import { BaseHost, type Messages, type ProtocolEvent } from '../base-host.ts'
 
 /** The servers' codec already knows the chain's messages, so they need no wrapping. */
 const CHAIN_MESSAGES: Messages<ChainMessage> = {
@@ -25,9 +25,25 @@ const CHAIN_MESSAGES: Messages<ChainMessage> = {
  */
 export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> implements Outbox {
   abstract readonly replica: Replica
+  /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
+  #needsLease = false
+  #isCaching = false
 
   constructor(options: HostOptions) {
     super(options, CHAIN_MESSAGES)
+  }
+
+  override step(event: ProtocolEvent<ChainMessage> | DeferredEvent): void {
+    if (needsLease(event, this.replica)) this.#needsLease = true
+    if (event.type === 'read' && event.holder !== undefined) this.#isCaching = true
+    super.step(event)
+  }
+
+  override flush(): void {
+    if (this.#needsLease) this.server.options.onReader?.(this.#isCaching)
+    this.#needsLease = false
+    this.#isCaching = false
+    super.flush()
   }
 
   get held(): ReplicaHost['held'] {
@@ -61,6 +77,14 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
   report(report: ReplicaReport): void {
     this.server.options.onReport(this.chain, report)
   }
+}
+
+/** Whether an event shows that the replica has a reader, for whom the server must keep its lease. */
+function needsLease(event: ProtocolEvent<ChainMessage> | DeferredEvent, replica: Replica): boolean {
+  if (event.type === 'read') return event.options.consistency.type !== 'eventual'
+  if (event.type === 'message')
+    return event.message.type === 'version-query' || event.message.type === 'slots-query'
+  return event.type === 'changes' || (event.type === 'tick' && replica.changefeed.waiting.length > 0)
 }
 
 /**

@@ -91,8 +91,13 @@ function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: 
  */
 export function askBackups(state: PrimaryBackup, out: Outbox): void {
   const { replica, config } = state
-  if (state.waitingReads.length === 0 || config === null || !isPrimary(state) || !isReadable(state)) return
-  if (isLeaseValid(replica)) return answer(state, state.waitingReads.splice(0), out)
+  if (state.waitingReads.length === 0 && state.round === null) return
+  if (config === null || !isPrimary(state) || !isReadable(state)) return
+  if (isLeaseValid(replica)) {
+    const reads = [...(state.round?.reads ?? []), ...state.waitingReads.splice(0)]
+    state.round = null // the lease has come before the backups' replies
+    return answer(state, reads, out)
+  }
   if (state.round !== null) return
   const backups = config.members.filter(({ server }) => server !== replica.self)
   const query = ++state.rounds

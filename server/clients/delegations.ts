@@ -10,7 +10,6 @@ import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import type { ChainId, Key } from '../../protocol/ids.ts'
 import { supports } from '../../protocol/replication.ts'
-import { asError } from '../../runtime/as-error.ts'
 import type { ServerContext } from '../context.ts'
 
 /**
@@ -42,19 +41,13 @@ interface User {
 export class Delegations {
   readonly #server: ServerContext
   readonly #slowHolders: SlowHolders
-  /**
-   * Clients may still cache keys with a permission that this server gave before its restart. All such
-   * permissions have expired by this time.
-   */
-  #inheritedUntilMs = 0
+  /** The longest time for which a client may answer reads of a key from its cache. */
+  readonly longestMs: number
 
   constructor(server: ServerContext) {
-    const { clock, memory } = server.ports
-    const delegationMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
     this.#server = server
-    this.#slowHolders = new SlowHolders(delegationMs, () => clock.nowMs())
-    // Rule: restart-forgets-delegations
-    if (memory?.delegated === true) this.#inheritedUntilMs = clock.nowMs() + delegationMs
+    this.longestMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
+    this.#slowHolders = new SlowHolders(this.longestMs, () => server.ports.clock.nowMs())
   }
 
   /**
@@ -62,9 +55,7 @@ export class Delegations {
    * server.
    */
   get mayExist(): boolean {
-    const { ports, replicas } = this.#server
-    if (ports.clock.nowMs() < this.#inheritedUntilMs) return true
-    return [...replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
+    return [...this.#server.replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
   }
 
   /**
@@ -75,21 +66,7 @@ export class Delegations {
   mayGive(client: string, principal: Principal, command: ReadCommand): boolean {
     if (!supports(this.#server.options.protocol, 'delegations')) return false
     if (!keysOfCommand(command).every((key) => mayOver(principal, 'write', key))) return false
-    return (principal.member || this.#slowHolders.admits(ownerOf(principal), client)) && this.#writeDown()
-  }
-
-  /**
-   * Records on disk that this server has let clients cache keys. After a restart, the server must wait until
-   * those permissions have expired.
-   */
-  #writeDown(): boolean {
-    try {
-      this.#server.ports.memory?.learnDelegated()
-      return true
-    } catch (error) {
-      this.#server.failStorage(asError(error))
-      return false
-    }
+    return principal.member || this.#slowHolders.admits(ownerOf(principal), client)
   }
 
   /**

@@ -8,6 +8,7 @@ import type { HostedReplicaStatus } from '../../protocol/status.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { ServerContext } from '../context.ts'
+import type { Standing } from '../membership/membership-ports.ts'
 import type { DataServerPorts, StoredRecord } from '../ports.ts'
 import { DeferredStore } from '../storage/deferred-store.ts'
 import type { HostEvent, ReplicaHost } from './replica-host.ts'
@@ -26,11 +27,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #clock: DataServerPorts['clock']
   #incarnation: Incarnation
   #lease = asMillis(0)
-  /**
-   * Whether the coordinators have accepted this run of the server: it has had a lease, and its session is not
-   * known to have expired.
-   */
-  #isAdmitted = false
+  standing: Standing = 'unregistered'
   /** The time that was left on the lease at its last renewal. It is negative if the lease had expired. */
   #leaseMarginMs = 0
   #leaseExpiries = 0
@@ -189,7 +186,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     if (wokeAtMs === this.#wokeAtMs) return nowMs
     this.#wokeAtMs = wokeAtMs
     // Rule: lease-survives-suspension
-    this.dropLease('stays admitted')
+    this.dropLease()
     for (const hosted of this.values()) hosted.onWoke?.(asMillis(wokeAtMs))
     return nowMs
   }
@@ -229,20 +226,18 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       if (this.#leaseMarginMs < 0) this.#leaseExpiries++
     }
     this.#lease = untilMs
-    this.#isAdmitted = true
     this.stepAll({ type: 'lease', untilMs })
   }
 
-  dropLease(how?: 'stays admitted'): void {
-    if (how === undefined) this.#isAdmitted = false
+  dropLease(): void {
+    if (this.#lease === 0) return
     this.#lease = asMillis(0)
     this.stepAll({ type: 'lease', untilMs: this.#lease })
   }
 
   loseSession(): void {
-    this.#lease = asMillis(0)
+    this.dropLease()
     this.#alive = false
-    this.#isAdmitted = false
     this.stepAll({ type: 'session-lost' })
   }
 
@@ -269,7 +264,8 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       leaseMs: Math.max(0, Math.round(this.#lease - this.#clock.nowMs())),
       leaseMarginMs: Math.round(this.#leaseMarginMs),
       leaseExpiries: this.#leaseExpiries,
-      admitted: this.#alive && this.#isAdmitted,
+      admitted: this.#alive && this.standing !== 'unregistered',
+      hearsCoordinators: this.standing === 'connected',
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * Stores on a data server's own disk what it knows about its cluster: the cluster's options, the newest
- * configuration of each of its chains, and whether it has ever granted delegations. `catenary coordinator
+ * Stores on a data server's own disk what it knows about its cluster: the cluster's options, and the newest
+ * configuration of each of its chains. `catenary coordinator
  * recover` uses this to restore coordinators that have lost their data. A server also starts from it when no
  * coordinator answers.
  */
@@ -13,12 +13,11 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { chainFromJson, clusterOptionsFromJson } from '../../runtime/cluster-znodes.ts'
-import { writeFileAside, writeFileAtomically, writeJsonAside } from '../../runtime/storage/atomic-file.ts'
+import { writeFileAside, writeJsonAside } from '../../runtime/storage/atomic-file.ts'
 import { syncDirectoryAside } from '../../runtime/storage/wal/segments.ts'
 
 const OPTIONS = 'cluster.json'
 const CONFIGURATIONS = 'configurations'
-const DELEGATED = 'delegated'
 
 export class ClusterMemory {
   readonly #directory: string
@@ -31,8 +30,6 @@ export class ClusterMemory {
   onFailure: (error: Error) => void = () => {}
   /** Called after every change of the options. */
   onOptions: (options: ClusterOptions) => void = () => {}
-  /** Whether this server has ever granted a delegation, in this or an earlier incarnation. */
-  delegated: boolean
 
   /**
    * @param directory - the data directory. A file that cannot be read counts as missing, because the
@@ -40,7 +37,6 @@ export class ClusterMemory {
    */
   constructor(directory: string) {
     this.#directory = directory
-    this.delegated = existsSync(join(directory, DELEGATED))
     const options = join(directory, OPTIONS)
     if (existsSync(options)) this.#options = clusterOptionsFromJson(readFileSync(options, 'utf8'))
     const configurations = join(directory, CONFIGURATIONS)
@@ -70,13 +66,6 @@ export class ClusterMemory {
     this.#write(() => writeFileAside(join(this.#directory, OPTIONS), `${json}\n`))
     this.#options = options
     this.onOptions(options)
-  }
-
-  /** Sets `delegated`, which is durable on return. */
-  learnDelegated(): void {
-    if (this.delegated) return
-    writeFileAtomically(join(this.#directory, DELEGATED), '')
-    this.delegated = true
   }
 
   /** Stores a configuration if it is the newest of its chain, and calls `onStored` when that is durable. */

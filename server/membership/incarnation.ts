@@ -8,30 +8,23 @@ import type { Reports } from './reports.ts'
 
 /**
  * The state of one incarnation, which is one run of the server as the coordinators see it. An incarnation
- * begins when a session is known to reach our own cluster, and normally ends with that session. The exception
- * is a change of the session timeout: a new state object then continues the same incarnation on a new session
- * (`session-change.ts`).
+ * begins when a session is known to reach our own cluster, and ends with that session.
  */
 export interface IncarnationState {
   readonly client: CoordinatorClient
   readonly number: Incarnation
   readonly askedMs: number
   /**
-   * The old coordinator session while the server changes to a new one, and otherwise null. It is kept until
-   * the server's registration is known to belong to the new session.
-   */
-  previous: CoordinatorClient | null
-  /** The phase of the change to a new session, or null if no change is in progress. */
-  change: 'opening' | 'without lease' | null
-  /**
    * The data version of the znode `/catenary/cluster` when this server last checked that it holds our
    * cluster's id.
    */
   clusterVersion: number
   registered: boolean
-  renewals: Timer | null
-  readonly lease: Lease
-  complained: boolean
+  /** The registration as it was last written, or null if that is not known. */
+  published: string | null
+  refreshes: Timer | null
+  /** Null until the incarnation has registered. */
+  lease: Lease | null
   /** The error code of the last refused write. It is kept so that each refusal is logged only once. */
   refusal: string | null
   readonly watched: Set<string>

@@ -5,6 +5,9 @@ import type { Incarnation, ServerId } from '../../protocol/ids.ts'
 import type { ControlPorts } from '../../runtime/control-ports.ts'
 import type { ClusterMemory } from './cluster-memory.ts'
 
+/** Whether a server is registered with the coordinators, and if so, whether it is connected to them. */
+export type Standing = 'unregistered' | 'disconnected' | 'connected'
+
 /**
  * The interface through which `Membership`, the code that talks to the coordinators, uses the data server.
  */
@@ -24,17 +27,19 @@ export interface MembershipServer {
    * Whether clients may still answer reads from their caches with this server's permission. Default: false.
    */
   readonly isDelegating?: boolean
+  /** The longest time for which a client may answer reads from its cache. */
+  readonly delegationMs: number
   /**
    * Extends the server's lease to this time on its `clock`. Until then, the server may assume that it has not
    * been removed from its chains. The renewal gives no lease if the machine was suspended after `sentAtMs`.
    */
   renewLease(untilMs: number, sentAtMs: number): void
   /**
-   * Ends the lease. The server stays a member of its chains. That is safe, because other members reject its
-   * messages if its epoch is outdated (ARCHITECTURE §6). It reports itself as not ready, unless `how` is
-   * 'stays admitted'.
+   * Ends the lease, and recalls all delegations. The server stays a member of its chains. That is safe,
+   * because other members reject its messages if its epoch is outdated (ARCHITECTURE §6).
    */
-  dropLease(how?: 'stays admitted'): void
+  dropLease(): void
+  setStanding(standing: Standing): void
   /**
    * Tells the server which cluster the coordinators at its configured address belong to. `other` is the id of
    * a foreign cluster, or null if it is the server's own.
@@ -59,16 +64,11 @@ export interface MembershipOptions {
   readonly memory?: Pick<ClusterMemory, 'options' | 'learnOptions'>
   readonly coordinators: readonly string[]
   /**
-   * The timeout of the coordinator session. If null, the server follows the cluster's options, also when they
-   * change.
+   * The timeout of the coordinator session. If null, each new session has the timeout in the cluster's
+   * options.
    */
   readonly sessionTimeoutMs: number | null
-  /**
-   * The longest delay until the coordinators' leader learns that this server has renewed its lease. It is one
-   * tick with Apache ZooKeeper, and 0 with our coordinators.
-   */
-  readonly touchLagMs: number
-  /** The server's own fields of its registration. They are read again at each renewal. */
+  /** The server's own fields of its registration. They are read again from time to time. */
   readonly registration: Omit<
     ServerRegistration,
     'clusterId' | 'incarnation' | 'holds' | 'seen' | 'sessionTimeoutMs' | 'followedTimeoutMs' | 'draining'

@@ -26,10 +26,11 @@ import { Lease } from './lease.ts'
 import type { MembershipOptions, MembershipServer } from './membership-ports.ts'
 import { type FoundTree, OwnTree, SHUT_OUT } from './own-tree.ts'
 import { Reports } from './reports.ts'
-import { changeSession } from './session-change.ts'
 
 const decoder = new TextDecoder()
 const DELEGATIONS_END_PAUSE_MS = 10
+/** How often a server looks whether its registration has changed, or a report must be written again. */
+const REFRESH_MS = 500
 
 export class Membership {
   readonly #options: MembershipOptions
@@ -65,103 +66,55 @@ export class Membership {
     if (found === null) return
     this.#options.memory?.learnOptions(found.options)
     const incarnation = await admit()
-    await this.#delegationsEnd()
     if (this.#closed) return found.client.close()
     this.#beginIncarnation(found, incarnation)
   }
 
-  /**
-   * Waits until no client may cache keys with a permission (a delegation) from this server any more. Call it
-   * before closing the session or registering again. After either step, the manager immediately removes this
-   * server's old replicas, and writes would no longer wait for those clients.
-   */
-  async #delegationsEnd(): Promise<void> {
-    while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
-  }
-
-  /**
-   * @param old - the state of the same incarnation on the previous session, if the session is being changed.
-   */
-  #beginIncarnation(found: FoundTree, number: Incarnation, old?: IncarnationState): IncarnationState {
-    const { client, openedAtMs, askedMs, clusterVersion } = found
+  #beginIncarnation({ client, askedMs, clusterVersion }: FoundTree, number: Incarnation): void {
     const incarnation: IncarnationState = {
       client,
       number,
       askedMs,
-      previous: old?.client ?? null,
-      change: null,
       clusterVersion,
       registered: false,
-      renewals: null,
-      lease: new Lease({ openedAtMs, touchLagMs: this.#options.touchLagMs }),
-      complained: false,
+      published: null,
+      refreshes: null,
+      lease: null,
       refusal: null,
       watched: new Set(),
       reports: new Reports({
         client,
         server: this.#server.id,
         ports: this.#ports,
-        isCurrent: () => this.#isCurrent(incarnation) && incarnation.previous === null,
+        isCurrent: () => this.#isCurrent(incarnation),
         onError: (error) => isGone(error) || this.#onRefused(incarnation, error),
       }),
     }
-    old?.renewals?.cancel()
-    old?.reports.passTo(incarnation.reports)
     this.#incarnation = incarnation
     client.onState((state) => {
       if (this.#incarnation !== incarnation) return
       this.#logger.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
+      if (incarnation.registered) this.#server.setStanding(state === 'connected' ? state : 'disconnected')
       if (state === 'connected') this.#onConnected(incarnation)
       if (state === 'expired') this.#onExpired(incarnation, 'the session expired')
     })
     if (client.state === 'connected') this.#onConnected(incarnation)
     if (client.state === 'expired') this.#onExpired(incarnation, 'the session expired')
-    return incarnation
   }
 
   #onConnected(incarnation: IncarnationState): void {
-    if (incarnation.previous !== null) return
     this.#watch(incarnation)
-    this.#inBackground(incarnation.registered ? this.#renew(incarnation) : this.#register(incarnation))
-    // Send all reports again. Coordinators that were restored from an old backup may know the session but
-    // lack its writes.
+    // Write the registration and all reports again. Coordinators that were restored from an old backup may
+    // know the session but lack its writes.
+    this.#inBackground(
+      incarnation.registered ? this.#publish(incarnation, 'anew') : this.#register(incarnation),
+    )
     incarnation.reports.repeatAll()
-    incarnation.renewals ??= this.#ports.timers.every(this.#renewEveryMs(incarnation), () =>
-      this.#inBackground(this.#renew(incarnation)),
-    )
-  }
-
-  /**
-   * Moves to a new coordinator session if the configured session timeout has changed. It compares the setting
-   * with the timeout that the current session requested. The granted timeout is of no use for that, because
-   * the coordinators may grant another value.
-   */
-  #followTimeout(incarnation: IncarnationState): void {
-    if (
-      !incarnation.registered ||
-      incarnation.change !== null ||
-      incarnation.askedMs === this.#ownTree.wantedMs
-    )
-      return
-    const change = changeSession(incarnation, {
-      server: this.#server,
-      ownTree: this.#ownTree,
-      timers: this.#ports.timers,
-      isCurrent: (one) => this.#isCurrent(one),
-      registration: (next) => this.#registration(next),
-      continueOn: (found, old) => this.#beginIncarnation(found, old.number, old),
-      onMoved: (next) => {
-        this.#logger.info({ timeoutMs: next.client.session.timeoutMs }, 'has a new session timeout')
-        // Make a write before setting the watches. The new session may use a coordinator that lags behind,
-        // and the write forces it to catch up. So the watches return nothing older than the old session has
-        // seen.
-        this.#inBackground(this.#renew(next))
-        this.#onConnected(next)
-      },
-      giveUp: (next, why) => this.#giveUp(next, why),
-      onRefused: (next, error) => this.#onRefused(next, error),
+    incarnation.lease?.lookAgain()
+    incarnation.refreshes ??= this.#ports.timers.every(REFRESH_MS, () => {
+      this.#inBackground(this.#publish(incarnation, 'if changed'))
+      incarnation.reports.repeatUnconfirmed()
     })
-    this.#inBackground(change)
   }
 
   /**
@@ -170,7 +123,7 @@ export class Membership {
    */
   #giveUp(incarnation: IncarnationState, why: string): void {
     this.#onExpired(incarnation, why)
-    this.#inBackground(this.#delegationsEnd().then(() => incarnation.client.close()))
+    this.#inBackground(incarnation.client.close())
   }
 
   /** Runs a task that is not awaited. The task handles its expected errors, so a rejection is a bug. */
@@ -179,26 +132,14 @@ export class Membership {
   }
 
   /**
-   * Returns the interval of lease renewals. It depends on the granted timeout, which may be shorter than the
-   * requested one.
-   */
-  #renewEveryMs({ client }: IncarnationState): number {
-    // Renew twice as often with Apache ZooKeeper. There a renewal extends the lease only after a later
-    // renewal has committed too (see `Lease.renewed`).
-    return Math.max(50, Math.floor(client.session.timeoutMs / (this.#options.touchLagMs > 0 ? 6 : 3)))
-  }
-
-  /**
-   * Handles the expiry of the coordinator session. The chain may already have a new configuration, so the
-   * lease ends, and strong reads must check with the whole chain (by a barrier).
+   * Handles the expiry of the coordinator session. The lease cannot be renewed any more, so it ends
+   * now, and strong reads must check with the whole chain (by a barrier).
    *
    * The server does not leave its chains yet. It may have reached the coordinators of another cluster, which
    * also report an unknown session as expired. It leaves only after it has found its own cluster again.
    */
   #onExpired(incarnation: IncarnationState, why: string): void {
-    this.#server.dropLease()
     this.#endIncarnation(incarnation)
-    if (incarnation.previous !== null) this.#inBackground(incarnation.previous.close())
     if (this.#closed || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
     this.#inBackground(
@@ -214,8 +155,9 @@ export class Membership {
   }
 
   #endIncarnation(incarnation: IncarnationState): void {
-    incarnation.renewals?.cancel()
-    incarnation.renewals = null
+    incarnation.refreshes?.cancel()
+    incarnation.lease?.end()
+    this.#server.setStanding('unregistered')
     if (this.#incarnation === incarnation) this.#incarnation = null
   }
 
@@ -249,16 +191,15 @@ export class Membership {
 
   async #register(incarnation: IncarnationState): Promise<void> {
     for (let tries = 0; this.#isCurrent(incarnation) && !incarnation.registered; tries++) {
-      const sentAt = this.#server.clock.nowMs()
+      const json = this.#registration(incarnation)
       try {
         await incarnation.client.multi([
           { type: 'check', path: PATHS.cluster, version: incarnation.clusterVersion },
           { type: 'create', path: this.#incarnationPath(incarnation.number), data: null, ephemeral: true },
-          { type: 'create', path: this.#path, data: this.#registration(incarnation), ephemeral: true },
+          { type: 'create', path: this.#path, data: json, ephemeral: true },
         ])
-        incarnation.registered = true
-        this.#renewed(incarnation, sentAt)
-        this.#logger.info({ incarnation: incarnation.number }, 'registered')
+        incarnation.published = json
+        this.#onRegistered(incarnation)
       } catch (error) {
         if (isGone(error)) return // the next connection, or the next incarnation, tries again
         if (codeOf(error) === 'NODE_EXISTS') await this.#makeRoom(incarnation)
@@ -279,10 +220,11 @@ export class Membership {
    *
    * The earlier incarnation's znode is deleted too, and every write to a registration checks that znode.
    * Otherwise:
-   * 1. n1 sends a renewal to a coordinator with a slow link to the leader, and is killed.
+   * 1. n1 sends its registration to a coordinator with a slow link to the leader, and is killed.
    * 2. Its next incarnation registers through another coordinator, joins, and serves.
-   * 3. The old renewal arrives. The registration now names the old incarnation, and the manager removes n1
-   *    although its lease is valid.
+   * 3. The old write arrives. The registration now names the old incarnation, and the manager drops n1.
+   *
+   * Each write of the lease checks that znode too, so that it cannot shorten a lease of the next incarnation.
    */
   async #makeRoom(incarnation: IncarnationState): Promise<void> {
     try {
@@ -293,8 +235,7 @@ export class Membership {
         stat.ephemeralOwner === incarnation.client.session.sessionId &&
         earlier?.incarnation === incarnation.number
       ) {
-        incarnation.registered = true // our create succeeded, but its reply was lost
-        return
+        return this.#onRegistered(incarnation) // our create succeeded, but its reply was lost
       }
       if (earlier === null) {
         this.#logger.error(
@@ -333,47 +274,47 @@ export class Membership {
     }
   }
 
-  /** Renews the lease by a committed write, because a ping would prove nothing (ARCHITECTURE §5). */
-  async #renew(incarnation: IncarnationState): Promise<void> {
+  #onRegistered(incarnation: IncarnationState): void {
+    incarnation.registered = true
+    if (!this.#isCurrent(incarnation)) return
+    this.#logger.info({ incarnation: incarnation.number }, 'registered')
+    this.#server.setStanding('connected')
+    if (incarnation.lease !== null) return
+    incarnation.lease = new Lease({
+      client: incarnation.client,
+      server: this.#server,
+      incarnation: incarnation.number,
+      timers: this.#ports.timers,
+      takeConfigurations: () => this.#takeConfigurations(incarnation),
+      onRefused: (error) => this.#onRefused(incarnation, error),
+    })
+    this.#inBackground(incarnation.lease.run())
+  }
+
+  /** Writes the registration again. An idle server's registration does not change, so it writes nothing. */
+  async #publish(incarnation: IncarnationState, when: 'anew' | 'if changed'): Promise<void> {
     if (!incarnation.registered || !this.#isCurrent(incarnation)) return
-    // Rule: lease-from-the-reply
-    const sentAt = this.#server.clock.nowMs()
+    const json = this.#registration(incarnation)
+    if (when === 'if changed' && json === incarnation.published) return
+    incarnation.published = json
     try {
-      const [, written] = await incarnation.client.multi([
+      await incarnation.client.multi([
         { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
-        { type: 'setData', path: this.#path, data: this.#registration(incarnation) },
+        { type: 'setData', path: this.#path, data: json },
       ])
-      // Coordinators that were restored from an old backup may think that the registration still belongs to
-      // our previous session. Then this renewal must not extend the lease.
-      if (
-        written &&
-        'stat' in written &&
-        written.stat.ephemeralOwner !== incarnation.client.session.sessionId
-      )
-        return
-      this.#renewed(incarnation, sentAt)
-      incarnation.reports.repeatUnconfirmed()
     } catch (error) {
+      incarnation.published = null
       if (isGone(error)) return
       if (codeOf(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
+      if (!incarnation.registered) return
       incarnation.registered = false // an operator has deleted the registration
       await this.#register(incarnation)
     }
   }
 
-  #renewed(incarnation: IncarnationState, sentAtMs: number): void {
-    if (!this.#isCurrent(incarnation) || this.#server.storageError !== null) return
-    // Rule: move-renews-lease
-    if (incarnation.change === 'without lease') return
-    this.#followTimeout(incarnation)
-    const { timeoutMs: grantedMs, lastZxid } = incarnation.client.session
-    const untilMs = incarnation.lease.renewed({ sentAtMs, grantedMs, lastZxid })
-    if (untilMs !== null) return this.#server.renewLease(untilMs, sentAtMs)
-    if (!incarnation.complained)
-      this.#logger.error(
-        'this ensemble is Apache ZooKeeper, and this server was not told its tick: it takes no lease, so its strong reads travel the chain. Start it with --coordinator-tick <tickTime>',
-      )
-    incarnation.complained = true
+  /** Tells the lease that a replica has a reader. See `Lease.noteReader`. */
+  noteReader(isCaching: boolean): boolean {
+    return this.#incarnation?.lease?.noteReader(isCaching) ?? false
   }
 
   /**
@@ -405,9 +346,7 @@ export class Membership {
     incarnation.client.watchChildren(PATHS.servers, (servers) => {
       this.#server.learnRegistered?.(servers ?? [])
       for (const id of servers ?? []) this.#inBackground(this.#lookAtServer(incarnation, id))
-      // Renew the lease at once, as a sign of life. Before the manager removes a failed server, it waits for
-      // such a sign from the other servers.
-      this.#inBackground(this.#renew(incarnation))
+      if (servers?.includes(this.#server.id) !== true) this.#inBackground(this.#publish(incarnation, 'anew'))
     })
     incarnation.client.watchChildren(PATHS.chains, (chains) => {
       for (const id of chains ?? []) this.#watchChain(incarnation, asChainId(id))
@@ -424,18 +363,17 @@ export class Membership {
     incarnation.clusterVersion = znode.stat.version
     const options = clusterOptionsFromJson(decoder.decode(znode.data))
     const owner = options?.clusterId ?? null
-    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(incarnation, options)
+    if (options !== null && owner === this.#options.clusterId) return this.#learnOptions(options)
     if (owner === null) return this.#complain(PATHS.cluster, 'holds no cluster options')
     this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
   }
 
   /** Stores the options of the cluster, which an operator may have changed. */
-  #learnOptions(incarnation: IncarnationState, options: ClusterOptions): void {
+  #learnOptions(options: ClusterOptions): void {
     const { memory } = this.#options
     if ((options.generation ?? 0) < (memory?.options?.generation ?? 0)) return
     try {
       memory?.learnOptions(options)
-      this.#followTimeout(incarnation)
     } catch (error) {
       this.#server.failStorage(error as Error)
     }
@@ -451,8 +389,8 @@ export class Membership {
   }
 
   /**
-   * Reads another server's registration when it appears. It sets no watch on the data, because every lease
-   * renewal rewrites the registration.
+   * Reads another server's registration when it appears. It sets no watch on the data, because a busy
+   * server rewrites its registration often.
    */
   async #lookAtServer(incarnation: IncarnationState, id: string): Promise<void> {
     const path = serverPath(id)
@@ -480,18 +418,30 @@ export class Membership {
     if (incarnation.watched.has(path)) return
     incarnation.watched.add(path)
     incarnation.client.watchData(path, (znode) => {
-      if (znode === null || !this.#isCurrent(incarnation)) return
-      const json = decoder.decode(znode.data)
-      const config = chainFromJson(chain, json)
-      if (config === null) return this.#complain(path, 'holds no configuration of that chain')
-      if ((ownerFromJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
-        return this.#complain(path, 'holds a configuration of another cluster')
-      this.#inBackground(
-        this.#server
-          .learnConfig(config, reasonFromJson(json))
-          .catch((error: Error) => this.#server.failStorage(error)),
-      )
+      if (znode !== null) this.#inBackground(this.#onChain(incarnation, chain, znode))
     })
+  }
+
+  /** Passes a chain's configuration to the server. Resolves when its replica has taken it. */
+  async #onChain(incarnation: IncarnationState, chain: ChainId, { data }: Znode): Promise<void> {
+    if (!this.#isCurrent(incarnation)) return
+    const [path, json] = [chainPath(chain), decoder.decode(data)]
+    const config = chainFromJson(chain, json)
+    if (config === null) return this.#complain(path, 'holds no configuration of that chain')
+    if ((ownerFromJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
+      return this.#complain(path, 'holds a configuration of another cluster')
+    await this.#server
+      .learnConfig(config, reasonFromJson(json))
+      .catch((error: Error) => this.#server.failStorage(error))
+  }
+
+  /** Reads the configurations of all chains now, because the watches may be behind. */
+  async #takeConfigurations(incarnation: IncarnationState): Promise<void> {
+    const { client } = incarnation
+    const chains = (await client.getChildren(PATHS.chains)).map(asChainId)
+    await Promise.all(
+      chains.map(async (chain) => this.#onChain(incarnation, chain, await client.getData(chainPath(chain)))),
+    )
   }
 
   /** Logs an invalid znode, which any client may have written. The server keeps using the earlier content. */
@@ -519,8 +469,8 @@ export class Membership {
   }
 
   /**
-   * Closes the session, so that the manager need not wait for it to expire. The server must have stopped
-   * serving.
+   * Returns the lease and closes the session, so that the manager need wait for neither. The server must have
+   * stopped serving.
    */
   async stop(): Promise<void> {
     this.#closed = true
@@ -528,8 +478,9 @@ export class Membership {
     const incarnation = this.#incarnation
     if (incarnation === null) return
     this.#endIncarnation(incarnation)
-    await this.#delegationsEnd()
-    await Promise.all([incarnation.client.close(), incarnation.previous?.close()])
+    while (this.#server.isDelegating === true) await this.#pause(DELEGATIONS_END_PAUSE_MS)
+    incarnation.lease?.returnAtStop()
+    await incarnation.client.close()
   }
 
   /** Closes the session after a disk failure, so that the manager removes this server. */

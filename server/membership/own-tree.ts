@@ -21,8 +21,6 @@ const PAUSE_MS_MAX = 1000
 /** A session with the coordinators of our own cluster. */
 export interface FoundTree {
   readonly client: CoordinatorClient
-  /** A time before the session was asked for. */
-  readonly openedAtMs: number
   /** The timeout that the session has asked for. The coordinators may have granted another one. */
   readonly askedMs: number
   /** Version of `/catenary/cluster` when this session read it. */
@@ -37,12 +35,8 @@ export const ownerOf = (znode: Pick<Znode, 'data'>): string | null => optionsOf(
 
 export class OwnTree {
   readonly #options: MembershipOptions
-  /**
-   * The coordinator sessions that `find` currently has open. They are kept here so that `stop` can close
-   * them. There can be several: a `find` that was started to change the session timeout may still run when
-   * the old session is lost and another `find` begins.
-   */
-  readonly #clients = new Set<CoordinatorClient>()
+  /** The session that `find` has open at present, so that `stop` can close it. */
+  #client: CoordinatorClient | null = null
   #stopped = false
   #complaint = ''
 
@@ -50,31 +44,24 @@ export class OwnTree {
     this.#options = options
   }
 
-  /** The timeout that a session would ask for now. */
-  get wantedMs(): number {
-    const { sessionTimeoutMs, memory } = this.#options
-    return sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? SESSION_MS
-  }
-
   /** Opens sessions until one reaches our own cluster. @returns null once `stop` was called. */
   async find(): Promise<FoundTree | null> {
-    const { server, coordinators, clusterId, ports } = this.#options
+    const { server, coordinators, clusterId, ports, sessionTimeoutMs, memory } = this.#options
     for (let tries = 1; !this.#stopped; tries++) {
-      const openedAtMs = server.clock.nowMs()
-      const askedMs = this.wantedMs
+      const askedMs = sessionTimeoutMs ?? memory?.options?.sessionTimeoutMs ?? SESSION_MS
       // Each attempt opens a new session, which starts at another address.
       const client = ports.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
-      this.#clients.add(client)
+      this.#client = client
       const znode = await this.#readCluster(client)
       if (this.#stopped) return null
-      this.#clients.delete(client)
+      this.#client = null
       const options = znode === null ? null : optionsOf(znode)
       // Rule: follows-any-cluster
       const isOurs = options?.clusterId === clusterId
       if (znode !== null && options !== null && isOurs && this.#isNewest(options)) {
         this.#complaint = ''
         server.meetCluster(null)
-        return { client, openedAtMs, askedMs, clusterVersion: znode.stat.version, options }
+        return { client, askedMs, clusterVersion: znode.stat.version, options }
       }
       if (options !== null && options.clusterId !== clusterId) this.#onOtherCluster(options.clusterId)
       await client.close()
@@ -142,6 +129,6 @@ export class OwnTree {
 
   async stop(): Promise<void> {
     this.#stopped = true
-    await Promise.all([...this.#clients].map((client) => client.close()))
+    await this.#client?.close()
   }
 }

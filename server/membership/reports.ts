@@ -68,11 +68,6 @@ export class Reports {
     for (const [path, { newest }] of this.#reports) this.#send(path, newest)
   }
 
-  /** Hands the reports over to another session of the same incarnation. */
-  passTo(next: Reports): void {
-    for (const [path, { newest }] of this.#reports) next.#send(path, newest)
-  }
-
   async #writeNewest(path: string, own: OwnReport): Promise<void> {
     const { isCurrent, onError } = this.#options
     own.isWriting = true

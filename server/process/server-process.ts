@@ -50,11 +50,8 @@ interface ServerProcessOptions {
   readonly site?: string | undefined
   /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
   readonly sessionTimeoutMs: number | null
-  /**
-   * The longest delay until the coordinators' leader learns that this server has renewed its lease. It is one
-   * tick with Apache ZooKeeper, and 0 with our coordinators.
-   */
-  readonly touchLagMs: number
+  /** The longest time for which a client may cache a key. Default: that of the chain's limits. */
+  readonly delegationMs?: number
   readonly coordinators: readonly string[]
   readonly clusterName: string
   readonly transport: string
@@ -112,7 +109,10 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     clusterId: cluster.clusterId,
     fsync: FSYNC[durability],
     protocol: options.protocolNamed(replication),
-    ...(options.joinRate !== undefined && { limits: { copyShare: options.joinRate } }),
+    limits: {
+      ...(options.joinRate !== undefined && { copyShare: options.joinRate }),
+      ...(options.delegationMs !== undefined && { delegationMs: options.delegationMs }),
+    },
     programRunner: programRunnerOf(programs),
     transport: options.transport,
     listen: { host: options.host, port: options.port },
@@ -123,6 +123,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     syncTimes,
     onReport: (chain, report) => membership?.report(chain, report),
     onHealth: (report) => membership?.reportHealth(report) === true,
+    onReader: (isCaching) => membership?.noteReader(isCaching),
     onUnknownServer: (server) => membership?.meet(server),
     onStorageFailed: () => void membership?.abandon(),
   })
@@ -142,7 +143,6 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     memory,
     coordinators: options.coordinators,
     sessionTimeoutMs: options.sessionTimeoutMs,
-    touchLagMs: options.touchLagMs,
     registration: registrationOf(options, { server, http, redis, dataId: data.dataId }),
     nextIncarnation: () => data.nextIncarnationAside(),
     onSession: watchersOf(guard, server),

@@ -44,6 +44,11 @@ const SERVER: readonly Family<ServerView>[] = [
     status.otherCluster === null ? 0 : 1,
   ),
   gauge(
+    'catenary_hears_coordinators',
+    '1 while this server is registered, and connected to a coordinator',
+    ({ status }) => +status.hearsCoordinators,
+  ),
+  gauge(
     'catenary_lease_seconds',
     'Time for which strong reads may still be answered here without the chain; 0 without a lease',
     ({ status }) => status.leaseMs / 1000,

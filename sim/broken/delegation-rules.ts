@@ -21,8 +21,4 @@ export const DELEGATION_RULES = {
     rule: 'a client prolongs no delegation after a recall was lost',
     mutant: { change: () => true, noticed: { seed: 101 } },
   },
-  'restart-forgets-delegations': {
-    rule: 'a restarted server waits for the delegations of its earlier incarnation before it registers',
-    mutant: { change: 'remove', noticed: { seed: 118, faults: 'crash' } },
-  },
 } as const satisfies Readonly<Record<string, BrokenRule>>

@@ -4,7 +4,6 @@ import { EXPIRY_RULES } from './expiry-rules.ts'
 import { ORDER_RULES } from './order-rules.ts'
 import { RAFT_RULES } from './raft-rules.ts'
 import { REDIS_RULES } from './redis-rules.ts'
-import { SESSION_RULES } from './session-rules.ts'
 import { SLOT_RULES } from './slot-rules.ts'
 import { SUSPENSION_RULES } from './suspension-rules.ts'
 import { ZNODE_RULES } from './znode-rules.ts'
@@ -17,7 +16,6 @@ export const BROKEN_RULES = {
   ...DELEGATION_RULES,
   ...EXPIRY_RULES,
   ...REDIS_RULES,
-  ...SESSION_RULES,
   ...SUSPENSION_RULES,
   ...RAFT_RULES,
   ...ZNODE_RULES,

@@ -35,6 +35,10 @@ export class SimMembership {
     return this.#membership.reportHealth(report)
   }
 
+  noteReader(isCaching: boolean): void {
+    if (this.#membership.noteReader(isCaching)) this.#incarnation.promised()
+  }
+
   meet(server: ServerId): void {
     this.#incarnation.promised()
     this.#membership.meet(server)

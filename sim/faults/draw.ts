@@ -78,15 +78,12 @@ const LOSS_SHARE = 1 / 6
 
 /**
  * Removes kinds of faults that must not occur in the same run. At most one kind may destroy the coordinators'
- * data. A run with such a kind must not change the session timeout either. A lease could then last longer
- * than the timeout in the restored data, and the simulated operator does not wait for leases to expire
- * (OPERATIONS, Settings).
+ * data.
  */
 function together(drawn: readonly FaultKind[], rng: Rng, lossShare: number): readonly FaultKind[] {
   const losses = drawn.filter((kind) => LOSSES_OF_THE_TREE.includes(kind))
   const loss = losses.length > 0 && rng.chance(lossShare) ? rng.pick(losses) : null
-  const barred = loss === null ? losses : [...losses, 'session-timeout']
-  return drawn.filter((kind) => kind === loss || !barred.includes(kind))
+  return drawn.filter((kind) => kind === loss || !losses.includes(kind))
 }
 
 /** Range of the mean time between two faults of a kind, in milliseconds. */
@@ -127,7 +124,6 @@ const GAPS: { readonly [K in FaultKind]: readonly [number, number] } = {
   'crash-in-move': [1_500, 10_000],
   'outage-in-move': [4_000, 20_000],
   'cut-in-move': [1_500, 10_000],
-  'session-timeout': [1_000, 10_000],
   'client-crash': [4_000, 40_000],
   'client-burst': [3_000, 30_000],
   'client-pause': [500, 10_000],
@@ -394,10 +390,6 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'outage-in-move': (context) => inMove(context, 'outage', forMs(context, 1_000, 15_000)),
   'cut-in-move': (context) => inMove(context, 'cut', forMs(context, 500, 15_000)),
-  'session-timeout': ({ rng }) => ({
-    type: 'session-timeout',
-    ms: rng.pick([500, 1_000, 2_000, 4_000, 6_000]),
-  }),
   'client-crash': (context) => ({
     type: 'client-crash',
     client: context.rng.below(Math.max(1, context.clients)),

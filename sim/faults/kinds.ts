@@ -41,7 +41,6 @@ export const FAULT_KINDS = {
   'crash-in-move': 'while slots move, the manager dies, or the head of one of the two chains',
   'outage-in-move': 'while slots move, all coordinators die for 1 to 15 s',
   'cut-in-move': 'while slots move, the heads of the two chains cannot reach each other for up to 15 s',
-  'session-timeout': 'an operator changes the session timeout of the data servers',
   'client-crash': 'a client dies with its requests on the way, and a new one begins',
   'client-burst': 'a client sends many requests at once',
   'client-pause': 'a client stops for 50 ms to 4 s while its clock runs on; only where clients cache reads',

@@ -205,8 +205,6 @@ export class Nemesis {
         return this.#cluster.scaleChains(fault.chains)
       case 'balance':
         return this.#cluster.balance()
-      case 'session-timeout':
-        return this.#cluster.setSessionTimeout(fault.ms)
       case 'override':
         if (!this.#cluster.override(fault.chain)) this.#cluster.note(`override of ${fault.chain} is refused`)
         return

@@ -130,7 +130,6 @@ const fault = v.variant('type', [
     crashes: v.exactOptional(target),
   }),
   v.object({ type: v.literal('balance') }),
-  v.object({ type: v.literal('session-timeout'), ms: positive }),
   v.object({ type: v.literal('override'), chain: text }),
   v.object({ type: v.literal('client-crash'), client: count, downMs: amount }),
   v.object({ type: v.literal('client-burst'), client: count, requests: count }),

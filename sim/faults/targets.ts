@@ -85,7 +85,7 @@ function memberAt(
  *   it, would get its lease back.
  * - An absent server may be the only one with the newest data.
  *
- * A server counts as present if it has a valid lease. The coordinators' tree is not used, because it may be
+ * A server counts as present if it is connected with a live session. The coordinators' tree is not enough, because it may be
  * stale.
  */
 export function allServersAreThere(cluster: FaultTarget): boolean {
@@ -96,7 +96,7 @@ export function allServersAreThere(cluster: FaultTarget): boolean {
     (server) =>
       cluster.process(server.name)?.alive === true &&
       newest?.nodes.has(`${PATHS.servers}/${server.name}`) === true &&
-      [...(server.replicas?.values() ?? [])].every(({ leaseUntil }) => leaseUntil > server.nowMs()),
+      server.hearsCoordinators === true,
   )
 }
 

@@ -38,7 +38,7 @@ export interface LocalClusterOptions {
    * An external coordination service that is already running, such as Apache ZooKeeper. If given, no
    * coordinators are started, only a chain manager named `manager-1`.
    */
-  readonly ensemble?: { readonly addresses: readonly string[]; readonly tickMs: number }
+  readonly ensemble?: { readonly addresses: readonly string[] }
   /** Puts each data server into its own zone, named after the server. Default: false. */
   readonly ownZones?: boolean
   readonly servers?: number
@@ -364,8 +364,6 @@ export async function layOutCluster(options: LocalClusterOptions): Promise<Local
       ...(options.redis === undefined ? [] : ['--redis-replica-port', String(ports.get(name)?.peer)]),
       ...(options.redis === 'proxy' ? ['--redis-proxy'] : []),
       ...(options.ownZones ? ['--zone', name] : []),
-      '--coordinator-tick',
-      String(options.ensemble?.tickMs ?? 0),
     ]),
   )
   return new LocalCluster(options, { coordinators, managers, servers, ports })

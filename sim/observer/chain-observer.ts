@@ -2,7 +2,6 @@ import type { LogRecord } from '../../chain/events.ts'
 import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
 import { durableOf, isTail, type Query, type Replica, selfMember } from '../../chain/state.ts'
 import { type ChainConfig, type Member, memberOf } from '../../protocol/chain-config.ts'
-import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asSeq, type Position, samePosition } from '../../protocol/ids.ts'
 import { rangesWithout } from '../../protocol/slots.ts'
@@ -83,27 +82,6 @@ export class ChainObserver {
       chain,
       () => `${moved.with} has\n${had}\nin its slots; ${chain} got\n${has}`,
     )
-  }
-
-  /**
-   * Called when the coordinators have expired a server's session. Checks that the server's lease has already
-   * expired, because the server may now be removed from its chains (ARCHITECTURE §5). Checking only for stale
-   * reads would find fewer bugs, since those need a write and a read at just the wrong moment.
-   */
-  onServerExpired({ server, incarnation }: ServerRegistration): void {
-    if (!this.#leasesHold) return
-    const view = this.#view.servers.find(({ name }) => name === server)
-    for (const replica of view?.replicas?.values() ?? []) {
-      const over = replica.incarnation !== incarnation || replica.leaseUntil <= (view?.nowMs() ?? 0)
-      must(
-        'ReadUnderLease',
-        over,
-        server,
-        () =>
-          `the session of incarnation ${incarnation} has expired, its lease on ${replica.chain} is valid for another ` +
-          `${Math.round(replica.leaseUntil - (view?.nowMs() ?? 0))} ms`,
-      )
-    }
   }
 
   /** A server has written this record to its log. */

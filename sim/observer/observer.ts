@@ -1,6 +1,7 @@
 import type { Replica } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { ChainObserver } from './chain-observer.ts'
+import { LeaseObserver } from './lease-observer.ts'
 import { RaftObserver } from './raft-observer.ts'
 import { ReplicaObserver } from './replica-observer.ts'
 import { SessionObserver } from './session-observer.ts'
@@ -23,6 +24,7 @@ export class Observer {
   tree: TreeObserver
   readonly chains: ChainObserver
   readonly replicas: ReplicaObserver
+  readonly leases: LeaseObserver
   /** The check function of each process, by process name. */
   readonly #looks = new Map<string, () => void>()
 
@@ -32,8 +34,10 @@ export class Observer {
     const known = {
       committed: (chain: string) => this.chains.committed(chain).last,
       config: (chain: string) => this.tree.config(chain),
+      isFenced: (server: string) => this.tree.isFenced(server),
     }
     this.replicas = new ReplicaObserver(view, known, options)
+    this.leases = new LeaseObserver(view, known, options)
     this.tree = new TreeObserver(view, this.#treeListener)
     this.raft = new RaftObserver(view, (entry, who) => this.tree.commit(entry, who))
   }
@@ -41,14 +45,9 @@ export class Observer {
   readonly #treeListener: TreeListener = {
     onConfig: (before, config) => {
       this.chains.onConfig(before, config)
-      this.replicas.onConfig(before, config)
+      this.leases.onConfig(before, config)
     },
-    onServerExpired: (registration) => {
-      this.chains.onServerExpired(registration)
-      this.replicas.onServerExpired(registration)
-    },
-    onServerRenewed: (server, sessionTimeoutMs) => this.replicas.onServerRenewed(server, sessionTimeoutMs),
-    onServerMoved: (server) => this.replicas.onServerMoved(server),
+    onStated: (server, ms, isRenewal) => this.leases.onStated(server, ms, isRenewal),
   }
 
   /** Checks one process after it has handled an event. Unknown names are ignored. */
@@ -100,6 +99,7 @@ export class Observer {
   lookAtServer(server: ServerView): void {
     this.chains.look(server)
     this.replicas.look(server)
+    this.leases.look(server)
   }
 
   /** Checks all logs, trees and clean stores as a whole, which is slow. */
@@ -137,15 +137,12 @@ export class Observer {
    */
   coordinatorsSetBack(kept: number, remembered: (chain: string) => ChainConfig | null): void {
     const entries = this.raft.committed.slice(0, kept)
-    const { onServerRenewed, onServerExpired, onConfig } = this.#treeListener
+    const { onStated, onConfig } = this.#treeListener
     const newest = new Map<string, ChainConfig>()
     let replays = true
     this.tree = new TreeObserver(this.#view, {
-      onServerExpired: (registration) => {
-        if (!replays) onServerExpired(registration)
-      },
-      onServerRenewed: (server, timeoutMs) => {
-        if (!replays) onServerRenewed?.(server, timeoutMs)
+      onStated: (server, ms, isRenewal) => {
+        if (!replays) onStated?.(server, ms, isRenewal)
       },
       onConfig: (_, config) => {
         if (replays) return

@@ -1,14 +1,9 @@
 import { chainDurableOf, durableOf, isJoiner, type Replica, selfMember } from '../../chain/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { ServerRegistration } from '../../protocol/cluster.ts'
-import type { Incarnation } from '../../protocol/ids.ts'
 import { describe, sameIncarnation } from '../rules/configurations.ts'
 import { must, RuleViolation } from '../rules/violation.ts'
 import type { ClusterView, ObserverOptions, ServerView } from './view.ts'
-
-/** Leases allow the rates of two clocks to differ by this share. */
-const DRIFT_BOUND = 0.1
 
 /** The state of one incarnation of a replica when the observer looked at it last. */
 interface Seen {
@@ -47,10 +42,6 @@ export class ReplicaObserver {
   readonly #sync: boolean
   readonly #leasesHold: boolean
   readonly #seen = new WeakMap<Replica, Seen>()
-  /** The newest incarnation of each server whose session the coordinators have expired. */
-  readonly #expired = new Map<string, Incarnation>()
-  /** For each server, the time of its newest lease renewal (on its own clock) and its session timeout. */
-  readonly #renewed = new Map<string, { readonly atMs: number; readonly sessionTimeoutMs: number }>()
   /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
   readonly #overridden = new Set<string>()
 
@@ -65,55 +56,6 @@ export class ReplicaObserver {
     this.#overridden.add(chain)
   }
 
-  onServerExpired({ server, incarnation }: ServerRegistration): void {
-    this.#expired.set(server, incarnation)
-  }
-
-  onServerRenewed(server: string, sessionTimeoutMs: number): void {
-    const view = this.#view.servers.find(({ name }) => name === server)
-    if (view !== undefined) this.#renewed.set(server, { atMs: view.nowMs(), sessionTimeoutMs })
-  }
-
-  /**
-   * Checks the invariant ReadUnderLease when a server registers with a new coordinator session. The server
-   * must have dropped all leases of the old session, and all delegations (permissions for clients to cache a
-   * key).
-   */
-  onServerMoved(server: string): void {
-    const view = this.#view.servers.find(({ name }) => name === server)
-    for (const { chain, config, leaseUntil, delegations } of view?.replicas?.values() ?? [])
-      must(
-        'ReadUnderLease',
-        // Skip removed chains: the server no longer runs their replicas, so it does not reset their leases.
-        config?.removed === true || (leaseUntil === 0 && delegations.count === 0),
-        server,
-        () =>
-          `its registration moves to another session, while ${chain} has a lease until ${leaseUntil} ms ` +
-          `and ${delegations.count} delegations`,
-      )
-  }
-
-  /**
-   * Checks the invariant ReadUnderLease: a replica must stop answering reads before a configuration removes
-   * it. Either its lease must have expired, or it must have been asked to leave.
-   */
-  onConfig(before: ChainConfig | null, config: ChainConfig): void {
-    if (before === null || !this.#leasesHold || this.#overridden.has(config.chain)) return
-    if (config.removed) return // a removed chain owns no keys, so it serves no reads
-    for (const member of before.members) {
-      if (sameIncarnation(config, member) !== null) continue
-      const view = this.#view.servers.find(({ name }) => name === member.server)
-      const replica = replicaOf(view, config.chain)
-      if (view === undefined || replica?.incarnation !== member.incarnation || !replica.serving) continue
-      must(
-        'ReadUnderLease',
-        replica.leaseUntil <= view.nowMs() || selfMember(replica)?.leaving !== false,
-        member.server,
-        () => `still answers reads of ${config.chain}, and is dropped: ${describe(config)}`,
-      )
-    }
-  }
-
   look(server: ServerView): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }
@@ -124,7 +66,7 @@ export class ReplicaObserver {
       seen = newSeen(replica)
       this.#seen.set(replica, seen)
     }
-    if (replica.leaseUntil !== seen.leaseUntil) this.#checkLease(server, seen, replica)
+    seen.leaseUntil = replica.leaseUntil
     if (replica.walDurable !== seen.walDurable || replica.incoming !== seen.incoming)
       this.#checkDurable(server, seen, replica)
     if (replica.serving !== seen.serving) this.#checkHandoff(seen, replica)
@@ -142,36 +84,6 @@ export class ReplicaObserver {
       seen.heldAtLink = Math.min(seen.last, replica.log.last)
     }
     seen.last = replica.log.last
-  }
-
-  /**
-   * Checks the invariant ReadUnderLease for a renewed lease. The lease must start when the server sent the
-   * renewal, not when the coordinators committed it. That makes the lease expire before the session can
-   * (ARCHITECTURE §5). A server whose session has already expired must get no lease.
-   */
-  #checkLease(server: ServerView, seen: Seen, replica: Replica): void {
-    seen.leaseUntil = replica.leaseUntil
-    if (!this.#leasesHold || !replica.alive) return
-    const renewed = this.#renewed.get(server.name)
-    const end = renewed === undefined ? 0 : renewed.atMs + renewed.sessionTimeoutMs * (1 - DRIFT_BOUND)
-    must(
-      'ReadUnderLease',
-      replica.leaseUntil <= end,
-      server.name,
-      () =>
-        `by its own clock, its lease ends at ${replica.leaseUntil} ms, but must end by ${end.toFixed(3)} ms: ` +
-        `its last renewal was committed at ${renewed?.atMs} ms, and a lease lasts ${1 - DRIFT_BOUND} of the ` +
-        `session timeout of ${renewed?.sessionTimeoutMs} ms`,
-    )
-    if (this.#expired.get(server.name) !== replica.incarnation) return
-    must(
-      'ReadUnderLease',
-      replica.leaseUntil <= server.nowMs(),
-      server.name,
-      () =>
-        `the session of incarnation ${replica.incarnation} has expired; it gets a lease on ${replica.chain} for ` +
-        `${Math.round(replica.leaseUntil - server.nowMs())} ms`,
-    )
   }
 
   /**

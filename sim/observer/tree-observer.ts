@@ -1,36 +1,33 @@
-import { decodeFounding } from '../../coordinator/process/ensemble.ts'
 import { StateMachine } from '../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../coordinator/raft/entry.ts'
-import { decodeMembership } from '../../coordinator/raft/membership.ts'
 import type { ApplyResult } from '../../coordinator/znodes/apply.ts'
-import { type Command, decodeCommand } from '../../coordinator/znodes/command.ts'
+import type { Command } from '../../coordinator/znodes/command.ts'
 import { snapshotTree } from '../../coordinator/znodes/snapshot.ts'
 import type { Change, Owner, ZnodeTree } from '../../coordinator/znodes/tree.ts'
 import { type ChainConfig, configFromJson } from '../../protocol/chain-config.ts'
-import type { ClusterOptions, ServerRegistration } from '../../protocol/cluster.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
-import { clusterOptionsFromJson, PATHS, registrationFromJson } from '../../runtime/cluster-znodes.ts'
+import {
+  clusterOptionsFromJson,
+  fenceFromJson,
+  fencePath,
+  PATHS,
+  statedMsFromJson,
+} from '../../runtime/cluster-znodes.ts'
 import { must } from '../rules/violation.ts'
 import type { ClusterView, CoordinatorView } from './view.ts'
 
 const CHAINS = `${PATHS.chains}/`
-const SERVERS = `${PATHS.servers}/`
+const LEASES = `${PATHS.leases}/`
 const TEXT = new TextDecoder()
 
 /** Receives the changes that the coordinators have committed. */
 export interface TreeListener {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
-  /** Called when a data server's session has expired, which deletes the server's registration. */
-  onServerExpired(registration: ServerRegistration): void
-  /** A server's registration was written by a session with this timeout. */
-  onServerRenewed?(server: string, sessionTimeoutMs: number): void
-  /**
-   * Called when a server's registration has moved to a new session: its znode was deleted and created again
-   * in one transaction.
-   */
-  onServerMoved?(server: string): void
+  /** A server has stated the length of its lease. `isRenewal` is false if that has created the znode. */
+  onStated?(server: string, ms: number, isRenewal: boolean): void
 }
 
 /** Kinds of watches that a member of the ensemble distinguishes. */
@@ -76,6 +73,10 @@ export class TreeObserver {
     return clusterOptionsFromJson(this.#textOf(PATHS.cluster))
   }
 
+  isFenced(server: string): boolean {
+    return fenceFromJson(this.#textOf(fencePath(server))).isRaised
+  }
+
   /** Newest committed configuration of a chain. */
   config(chain: string): ChainConfig | null {
     return this.#configs.get(chain) ?? null
@@ -100,32 +101,10 @@ export class TreeObserver {
 
   /** Applies the next entry of the committed log. */
   commit(entry: LogEntry, who: string): void {
-    const gone = this.#registrationsEndedBy(entry)
     const { command, result } = this.#machine.apply(entry)
     this.#checkOrder(command, result, who)
     for (const change of result.changes) this.#onChange(change, result.zxid)
-    for (const { type, path } of result.changes)
-      if (type === 'deleted' && path.startsWith(SERVERS) && this.tree.nodes.has(path))
-        this.#listener.onServerMoved?.(path.slice(SERVERS.length))
     if (result.changes.length > 0 || result.closed.length > 0) checkOwners(this.tree, who)
-    for (const registration of gone) this.#listener.onServerExpired(registration)
-  }
-
-  /**
-   * The registrations (ephemeral znodes) of data servers that will be deleted because this entry ends their
-   * session.
-   */
-  #registrationsEndedBy(entry: LogEntry): ServerRegistration[] {
-    if (entry.command === null || decodeFounding(entry.command) !== null) return []
-    if (decodeMembership(entry.command) !== null) return []
-    const command = decodeCommand(entry.command)
-    if (command.op.type !== 'expire-session') return []
-    const registrations: ServerRegistration[] = []
-    for (const path of this.tree.sessions.get(command.session)?.ephemerals ?? []) {
-      const registration = path.startsWith(SERVERS) ? registrationFromJson(this.#textOf(path)) : null
-      if (registration !== null) registrations.push(registration)
-    }
-    return registrations
   }
 
   /**
@@ -175,7 +154,12 @@ export class TreeObserver {
     if (type === 'deleted') this.#note('child', path, zxid)
     if (type !== 'data-changed') this.#note('child', path.slice(0, path.lastIndexOf('/')) || '/', zxid)
     if (type === 'deleted') return
-    if (path.startsWith(SERVERS)) this.#onRenewed(path)
+    if (path.startsWith(LEASES))
+      this.#listener.onStated?.(
+        path.slice(LEASES.length),
+        statedMsFromJson(this.#textOf(path)),
+        type === 'data-changed',
+      )
     if (!path.startsWith(CHAINS)) return
     const name = path.slice(CHAINS.length)
     const config = name.includes('/') ? null : configFromJson(this.#textOf(path))
@@ -183,12 +167,6 @@ export class TreeObserver {
     const before = this.config(name)
     this.#configs.set(name, config)
     this.#listener.onConfig(before, config)
-  }
-
-  #onRenewed(path: string): void {
-    const owner = this.tree.nodes.get(path)?.ephemeralOwner ?? 0n
-    const session = this.tree.sessions.get(owner)
-    if (session !== undefined) this.#listener.onServerRenewed?.(path.slice(SERVERS.length), session.timeoutMs)
   }
 
   #note(kind: WatchKind, path: string, zxid: number): void {

@@ -17,6 +17,8 @@ export interface ServerView {
   readonly name: string
   /** The server's replicas, or null while the process is down. Each incarnation has new objects. */
   readonly replicas: ReadonlyMap<ChainId, Replica> | null
+  /** Whether the server is registered with the coordinators and connected to one, as far as it knows. */
+  readonly hearsCoordinators?: boolean
   /**
    * The time on the process's own clock, which leases use. It keeps running during a pause. It is infinite
    * from a suspension of the machine until the replicas learn the time again, because they must have no lease

@@ -253,6 +253,10 @@ export class SimDataServer {
     return this.#server
   }
 
+  get hearsCoordinators(): boolean {
+    return this.#server?.replicas.standing === 'connected'
+  }
+
   nowMs(): number {
     const { suspendedAtMs } = this.process
     if (suspendedAtMs === null) return this.process.nowMs()
@@ -292,6 +296,7 @@ export class SimDataServer {
         programRunner: this.#extension?.programRunner ?? runSimProgram,
         ...settings,
         protocol: makeHost === undefined ? protocol : { ...protocol, makeHost: makeHost(process) },
+        onReader: (isCaching) => this.#membership?.noteReader(isCaching),
         onUnknownServer: (server) => this.#membership?.meet(server),
         onReport: (chain, report) => this.#membership?.report(chain, report),
         onHealth: (report) => this.#membership?.reportHealth(report) === true,
@@ -319,7 +324,6 @@ export class SimDataServer {
       clusterId: this.clusterId,
       memory: this.#memory,
       sessionTimeoutMs,
-      touchLagMs: 0,
       registration: {
         server: this.id,
         host: this.id,

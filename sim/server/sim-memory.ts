@@ -10,7 +10,6 @@ import type { SimDisk } from '../kernel/disk.ts'
 export class SimMemory {
   readonly #chains = new Map<ChainId, ChainConfig>()
   options: ClusterOptions | null = null
-  delegated = false
   readonly #disk: SimDisk
   /** The writes of the running incarnation. The first one is under way. */
   #writes: { readonly config: ChainConfig; readonly onStored: () => void }[] = []
@@ -30,10 +29,6 @@ export class SimMemory {
 
   learnOptions(options: ClusterOptions): void {
     this.options = options
-  }
-
-  learnDelegated(): void {
-    this.delegated = true
   }
 
   /** Stores a configuration after one sync. A crash before that loses it. */

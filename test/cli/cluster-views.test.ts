@@ -8,7 +8,7 @@ import { planText } from '../../cli/commands/rebalance.ts'
 import { outOfShape, withReplicas } from '../../cli/commands/scale.ts'
 import { notYetDurable, settingsText } from '../../cli/commands/settings.ts'
 import { ChildrenStory, DataStory } from '../../cli/commands/znode/watch.ts'
-import { notYetTimed, timeoutRemarks } from '../../cli/session-timeouts.ts'
+import { timeoutRemarks } from '../../cli/session-timeouts.ts'
 import { refuseWeaker, whatGetsWeaker } from '../../cli/weaker.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import { NO_ORDERS } from '../../coordinator/manager/view.ts'
@@ -94,7 +94,7 @@ describe('status', () => {
   test('without the coordinators it says what waits for them', () => {
     const running = (leaseMs: number): ServerStatus => ({
       server: 'n2',
-      status: statusOfServer('n2', { leaseMs, replicas: [replica({})] }),
+      status: statusOfServer('n2', { leaseMs, hearsCoordinators: leaseMs > 0, replicas: [replica({})] }),
       error: null,
     })
     const alarms = (...those: ServerStatus[]) => alarmsOf(chainsOf(those), those)
@@ -234,7 +234,7 @@ describe('settings', () => {
     expect(notYetDurable(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
   })
 
-  test('waits for a session timeout only where a server is still to ask for it', () => {
+  test('says why a server has another session timeout', () => {
     const now = tree(
       [member('n1')],
       [
@@ -243,8 +243,9 @@ describe('settings', () => {
         { ...registration('n3'), sessionTimeoutMs: 6000 },
       ],
     )
-    expect(notYetTimed(now)).toBe('n2 has 5000 ms, not 2000 ms yet')
-    expect(timeoutRemarks(now)).toMatch(/yet; n1 was granted 4000 ms; n3 keeps its own 6000 ms$/)
+    expect(timeoutRemarks(now)).toBe(
+      'n1 was granted 4000 ms; n2 has 5000 ms until its next start; n3 keeps its own 6000 ms',
+    )
   })
 
   test('less safety for acknowledged writes needs a yes', () => {

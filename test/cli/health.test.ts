@@ -42,7 +42,7 @@ test('a healthy cluster has no problems', () => {
   expect(problemsOf(seen(three))).toEqual([])
   const text = healthText(seen(three), [])
   expect(text).toMatch(/coordinator a:2181 .* leader .* 1\.0\.0/)
-  expect(text).toMatch(/n1 .* has a lease .* 8192 .* 128 .* 80 days/)
+  expect(text).toMatch(/n1 .* connected .* 8192 .* 128 .* 80 days/)
   expect(text).toMatch(/all is well$/)
 })
 
@@ -51,11 +51,11 @@ test('a server that was replaced is no problem', () => {
   expect(problemsOf(seen([...three, replaced]))).toEqual([])
 })
 
-test('the session timeout of each server is shown, and one that lags behind the setting is a problem', () => {
+test('the session timeout of each server is shown, and may differ from the setting', () => {
   const n2 = { server: 'n2', sessionTimeoutMs: 7000, followedTimeoutMs: 7000 } as ServerRegistration
   const findings = seen(three, { tree: { options: CLUSTER, servers: new Map([['n2', n2]]) } })
   expect(healthText(findings, [])).toMatch(/n2 .* 128 .* 7000/)
-  expect(problemsOf(findings)).toEqual([expect.stringMatching(/n2 has 7000 ms, not 2000 ms yet/)])
+  expect(problemsOf(findings)).toEqual([])
 })
 
 const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no reply') }
@@ -88,7 +88,11 @@ test.each<[string, Findings, RegExp]>([
     seen(three, { coordinators: [coordinator({ version: '0.9.0' })] }),
     /several versions run: .*0\.9\.0/,
   ],
-  ['a server without a lease', seen([answer('n1', { leaseMs: 0 }), ...three.slice(1)]), /^n1 has no lease/],
+  [
+    'a server that is cut off',
+    seen([answer('n1', { hearsCoordinators: false }), ...three.slice(1)]),
+    /^n1 does not reach/,
+  ],
   [
     'a replica that lags',
     seen([answer('n1', {}, { last: 50_000 }), ...three.slice(1)]),

@@ -126,14 +126,14 @@ test('another client is answered before the next script runs', async () => {
 
 test('reads that have waited for one barrier are not answered all at once', async () => {
   const { server, send, iterateToEnd } = await startServer()
-  server.dropLease('stays admitted')
+  server.dropLease()
   send('a', numbers(30).map(reading))
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
 test('a read that waits for the scheduler is not answered by a replica that is no longer a member', async () => {
   const { server, send, iterate, iterateToEnd, heard } = await startServer()
-  server.dropLease('stays admitted')
+  server.dropLease()
   send('a', numbers(3).map(reading))
   expect([iterate(), iterate()].flat()).toEqual([0])
   server.loseSession()

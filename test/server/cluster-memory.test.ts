@@ -32,15 +32,13 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 test('a restarted server remembers the options of its cluster and the newest configuration of each chain', async () => {
   const first = new ClusterMemory(directory)
-  expect([first.options, first.configurations, first.delegated]).toEqual([null, [], false])
+  expect([first.options, first.configurations]).toEqual([null, []])
   first.learnOptions(OPTIONS)
   first.learn(config('c0', 4))
   first.learn(config('c1', 1))
   first.learn(config('c0', 3))
-  first.learnDelegated()
   await first.flush()
   const next = new ClusterMemory(directory)
-  expect(next.delegated).toBe(true)
   expect(next.options).toEqual(OPTIONS)
   expect([...next.configurations].sort((a, b) => (a.chain < b.chain ? -1 : 1))).toEqual([
     config('c0', 4),

@@ -48,8 +48,6 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
             did.push(`remember epoch ${epoch}`)
             onStored()
           }),
-        delegated: false,
-        learnDelegated: () => {},
       },
       openWal: (events) => {
         const { wal, ...rest } = ports.openWal(events)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
+import { changeCluster, ensureFolders } from '../../coordinator/manager-process/cluster-znode.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -35,6 +35,8 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
       leases += 1
     },
     dropLease: () => {},
+    setStanding: () => {},
+    delegationMs: 0,
     meetCluster: () => {},
     loseSession: () => {},
     beginIncarnation: () => {},
@@ -47,7 +49,6 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     clusterId: CLUSTER.clusterId,
     coordinators,
     sessionTimeoutMs,
-    touchLagMs: 0,
     memory,
     registration: {
       server: server.id,
@@ -60,15 +61,18 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     nextIncarnation: () => asIncarnation(2),
     ports: { ...nodeControlPorts(logger), onBug: (error: unknown) => void bugs.push(error) },
   })
-  return { membership, said, bugs, memory, leases: () => leases }
+  const leasesOfReader = () => {
+    membership.noteReader(false)
+    return leases
+  }
+  return { membership, said, bugs, memory, leases: leasesOfReader }
 }
 
 test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
   const ensemble = await Ensemble.start(1)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
-  await client.ensurePath('/catenary/servers')
-  await client.ensurePath('/catenary/lives')
+  await ensureFolders(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
@@ -91,8 +95,7 @@ test('a server that asks for a longer session than it gets keeps its lease, and 
   const ensemble = await Ensemble.start(1, { maxSessionTimeoutMs: 1000 })
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
-  await client.ensurePath('/catenary/servers')
-  await client.ensurePath('/catenary/lives')
+  await ensureFolders(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
   const { membership, leases, memory } = memberOf(servers, 3_600_000)
   membership.start(asIncarnation(1))

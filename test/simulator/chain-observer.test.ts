@@ -376,16 +376,4 @@ describe('leases', () => {
     world.publish(config(2, 'n1 n2'))
     expect(() => world.observer.versionAnswered(world.at('n3'))).toThrow(/ReadUnderLease.*n3.*version query/)
   })
-
-  test('ReadUnderLease: a session ends while the lease lives', () => {
-    const expired = { server: asServerId('n3'), incarnation: asIncarnation(1) } as never
-    const world = World.whole()
-    world.at('n3').leaseUntil = asMillis(1_000)
-    expect(() => world.observer.onServerExpired(expired)).not.toThrow()
-    world.at('n3').leaseUntil = asMillis(1_400)
-    expect(() => world.observer.onServerExpired(expired)).toThrow(/ReadUnderLease.*n3.*another 400 ms/)
-    const drifting = World.whole({ leasesHold: false })
-    drifting.at('n3').leaseUntil = asMillis(1_400)
-    expect(() => drifting.observer.onServerExpired(expired)).not.toThrow()
-  })
 })

@@ -3,6 +3,7 @@ import { createReplica } from '../../chain/extensions.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
+import { LeaseObserver } from '../../sim/observer/lease-observer.ts'
 import { ReplicaObserver } from '../../sim/observer/replica-observer.ts'
 
 const CHAIN = asChainId('c0')
@@ -36,13 +37,18 @@ function world() {
     { coordinators: [], servers: [server] },
     { committed: () => known.committed, config: () => known.config },
   )
-  observer.onServerRenewed('n2', 1_000)
+  const leases = new LeaseObserver(
+    { coordinators: [], servers: [server] },
+    { isFenced: () => false, config: () => known.config },
+  )
   observer.look(server)
-  return { replica, server, known, observer, look: () => observer.look(server) }
+  return { replica, server, known, observer, leases, look: () => observer.look(server) }
 }
 
 test('a lease that counts from the reply ends too late', () => {
-  const { replica, look } = world()
+  const { replica, leases, server } = world()
+  const look = () => leases.look(server)
+  leases.onStated('n2', 1_000, true)
   replica.leaseUntil = asMillis(1_900)
   expect(look).not.toThrow()
   replica.leaseUntil = asMillis(1_950)
@@ -60,11 +66,13 @@ test('a tail names a commit point under its lease, and not while it leaves', () 
 })
 
 test('who is dropped has stopped answering before', () => {
-  const { replica, observer } = world()
+  const { replica, leases } = world()
   replica.leaseUntil = asMillis(1_500)
-  expect(() => observer.onConfig(config('n1 n2'), config('n1', 2))).toThrow(/ReadUnderLease.*still answers/)
+  expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).toThrow(
+    /ReadUnderLease.*still has its lease/,
+  )
   replica.leaseUntil = asMillis(1_000)
-  expect(() => observer.onConfig(config('n1 n2'), config('n1', 2))).not.toThrow()
+  expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).not.toThrow()
 })
 
 test('an heir knows of all that was shown', () => {

@@ -34,7 +34,6 @@ function config(epoch: number, members: string): ChainConfig {
 
 class Log {
   readonly heard: string[] = []
-  readonly expired: string[] = []
   readonly observer: TreeObserver
   #index = 0
   #order = 0
@@ -44,7 +43,6 @@ class Log {
       { coordinators, servers: [] },
       {
         onConfig: (before, after) => this.heard.push(`${before?.epoch ?? 0} to ${after.epoch}`),
-        onServerExpired: ({ server }) => this.expired.push(server),
       },
     )
   }
@@ -118,7 +116,6 @@ describe('the committed tree', () => {
     }
     log.create(session, '/catenary/servers/n1', JSON.stringify(registration), 1)
     log.commit(session, { type: 'expire-session' })
-    expect(log.expired).toEqual(['n1'])
     expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(false)
   })
 

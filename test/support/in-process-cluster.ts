@@ -61,7 +61,6 @@ export async function startInProcessCluster(options: {
     redisProxy: true,
     zone: '',
     sessionTimeoutMs: LONG_SESSION_MS,
-    touchLagMs: 0,
     protocolNamed: protocolOf,
     coordinators: [`${HOST}:${client}`],
   })

@@ -45,6 +45,7 @@ export const statusOfServer = (server: string, fields: ServerFields = {}): DataS
     configurations: [],
     managerNotes: null,
     admitted: true,
+    hearsCoordinators: true,
     leaseMs: 1500,
     leaseMarginMs: 1000,
     leaseExpiries: 0,

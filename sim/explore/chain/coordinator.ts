@@ -2,14 +2,18 @@
  * The coordinators and the chain manager in the exhaustive search. The coordinators are modelled as one
  * value, and the manager is the real planner, which computes the next chain configuration.
  */
+
 import { plan } from '../../../coordinator/manager/planner.ts'
 import {
   type ChainView,
+  type FenceView,
   type ManagerView,
   NO_ORDERS,
   newPlannerState,
   type Proposal,
+  validReport,
 } from '../../../coordinator/manager/view.ts'
+import type { Member } from '../../../protocol/chain-config.ts'
 import { type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asEpoch, asIncarnation, asMillis, type ChainId, type ServerId } from '../../../protocol/ids.ts'
@@ -147,8 +151,8 @@ export class Coordinator {
       }
     try {
       const heads = new Map(this.#head === undefined ? [] : [[tree.config.chain, this.#head]])
-      const view = { ...viewOf([tree], this.#replication), orders: { ...NO_ORDERS, heads } }
-      const { proposals } = plan(view, newPlannerState())
+      const view = { ...viewOf([withMarks(tree)], this.#replication), orders: { ...NO_ORDERS, heads } }
+      const { proposals } = plan(view, newPlannerState({ signOfLifeMs: 0 }))
       const proposal = proposals.find(({ chain }) => chain === tree.config.chain)
       if (proposal === undefined) return null
       const config = this.#broken.writes?.(proposal) ?? proposal.config
@@ -163,6 +167,34 @@ export class Coordinator {
     return this.#written.get(id, config, () => this.intern({ ...this.tree(id), config }))
   }
 }
+
+const saidBy = ({ config, reports }: Tree, member: Member) => validReport(reports, config, member)?.state
+const isGone = ({ servers }: Tree, member: Member) =>
+  !servers.some(({ server, incarnation }) => server === member.server && incarnation === member.incarnation)
+
+/**
+ * Marks the members as leaving that cannot react to that mark, so that the manager drops them in one step. An
+ * epoch for the mark would multiply the states. Such a mark only serves the fence and the signs of life, and
+ * this model has neither.
+ */
+function withMarks(tree: Tree): Tree {
+  const { members } = tree.config
+  if (!members.some((member) => member.serving && !isGone(tree, member))) return tree
+  const marked = members.map((member) => {
+    const isOut = isGone(tree, member) || (!member.serving && saidBy(tree, member) === 'failed')
+    return isOut ? { ...member, leaving: true } : member
+  })
+  return { ...tree, config: { ...tree.config, members: marked } }
+}
+
+/**
+ * Returns a fence that is raised, with a lease that is over, for each member that answers no reads any more.
+ * test/explore/lease-model.ts checks how the real manager gets to know that.
+ */
+const fencesOf = (tree: Tree): [ServerId, FenceView][] =>
+  tree.config.members
+    .filter((member) => isGone(tree, member) || ['left', 'failed'].includes(saidBy(tree, member) ?? ''))
+    .map(({ server }) => [server, { isRaised: true, version: 1, leaseMs: 0 }])
 
 /** Returns the manager's view of these chains. The chains share no servers. */
 export function viewOf(trees: readonly Tree[], replication: number): ManagerView {
@@ -187,7 +219,7 @@ export function viewOf(trees: readonly Tree[], replication: number): ManagerView
     chains,
     drains: new Map(),
     orders: NO_ORDERS,
-    silent: new Set(),
+    fences: new Map(trees.flatMap(fencesOf)),
   }
 }
 

@@ -104,7 +104,7 @@ describe('OneCluster: servers with data of another cluster', () => {
   test('are no spares, and no members that live', () => {
     const servers = [server('n1'), server('n2'), unknownServer]
     expect(next({ servers, chain: config(4, 'n1 n2') })).toMatch(/^nothing: n4 holds data/)
-    expect(next({ servers, chain: config(4, 'n1 n2 n4') })).toBe('drop-gone: n1 n2')
+    expect(next({ servers, chain: config(4, 'n1 n2 n4') })).toBe('leave: n1 n2 n4-')
   })
 
   test('one whose registration does not say whose it is counts as ours', () => {
@@ -162,45 +162,76 @@ describe('zones that are not used as they could be', () => {
 describe('members that are gone', () => {
   const chain = config(4, 'n1 n2 n3')
 
-  test('are dropped, all in one configuration', () => {
-    expect(next({ servers: [server('n2')], chain })).toBe('drop-gone: n2')
+  const marked = config(5, 'n1- n2 n3')
+  const servers = [server('n2'), server('n3')]
+
+  test('are marked and then dropped, all in one configuration, also by a manager that was just elected', () => {
+    const alone = { servers: [server('n2')], electedAtMs: 100_000 }
+    expect(next({ ...alone, chain })).toBe('leave: n1- n2 n3-')
+    expect(next({ ...alone, chain: config(5, 'n1- n2 n3-') })).toBe('drop-gone: n2')
   })
 
-  test('also those that are registered in another incarnation', () => {
-    expect(next({ servers: [server('n1', { incarnation: 2 }), server('n2'), server('n3')], chain })).toBe(
-      'drop-gone: n2 n3',
-    )
+  test('also those that are registered in another incarnation, which may join again at once', () => {
+    const [state, all] = [newPlannerState(), [server('n1', { incarnation: 2 }), ...servers]]
+    expect(next({ servers: all, chain }, state)).toBe('leave: n1- n2 n3')
+    expect(next({ servers: all, chain: marked }, state)).toBe('drop-gone: n2 n3')
+    expect(next({ servers: all, chain: config(6, 'n2 n3') }, state)).toBe('join: n2 n3 +n1')
   })
 
-  test('stay during the grace after an election (trap 17)', () => {
-    expect(next({ servers: [server('n2')], chain, electedAtMs: 95_000 })).toMatch(
-      /^nothing: c0 misses n1, n3/,
-    )
-  })
-
-  test('are not dropped before those that are left has been heard from: they may have died in the same moment', () => {
+  test('ReadUnderLease: are fenced, and dropped when the stated lease has run out; then the fence is lifted', () => {
     const state = newPlannerState()
-    const servers = [server('n2'), server('n3')]
-    expect(next({ servers, chain, silent: ['n2', 'n3'] }, state)).toMatch(
-      /^nothing: c0 misses n1; it goes on without once the manager has heard from n2, n3/,
+    const planAt = (nowMs: number, more: Partial<ViewSketch>) =>
+      plan(view({ servers, nowMs, chain: marked, fenced: { n1: 250 }, ...more }), state)
+    expect(planAt(100_000, { chain, fenced: {} }).fences).toEqual([
+      { server: 'n1', isRaised: true, version: -1 },
+    ])
+    expect(planAt(100_010, {})).toMatchObject({ proposals: [], fences: [], wakeAtMs: 100_260 })
+    expect(planAt(100_259, {}).proposals).toEqual([])
+    expect(planAt(100_260, {}).proposals).toMatchObject([
+      { step: 'drop-gone', fenced: [{ server: 'n1', version: 1 }] },
+    ])
+    const lifted = [{ server: 'n1', isRaised: false, version: 1 }]
+    expect(planAt(100_270, { chain: config(6, 'n2 n3') }).fences).toEqual(lifted)
+  })
+
+  test('ReadUnderLease: a return and a reset wait for the leases of the former members, too', () => {
+    const back = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
+    for (const reset of [null, { server: asServerId('n1'), incarnation: null }]) {
+      const [state, down] = [newPlannerState(), { servers: back, chain, reset }]
+      expect(plan(view({ ...down, fenced: {} }), state)).toMatchObject({
+        proposals: [],
+        fences: { length: 3 },
+      })
+      const fenced = { n1: 0, n2: 1_250, n3: 250 }
+      expect(next({ ...down, fenced }, state)).toMatch(/^nothing/)
+      expect(next({ ...down, fenced, nowMs: 101_250 }, state)).toMatch(/^(return|reset): n1@2$/)
+    }
+  })
+
+  test('are not dropped before those that are left have been heard from: they may have died in the same moment', () => {
+    const state = newPlannerState()
+    const unheard = { servers, chain: marked, silent: ['n2', 'n3'] }
+    expect(next(unheard, state)).toMatch(/^nothing/)
+    expect(next({ ...unheard, nowMs: 100_500 }, state)).toMatch(
+      /^nothing: c0 goes on without n1 once the manager has heard from n2, n3/,
     )
     // The sessions of n2 and n3 expire, too. Now any of the three servers may restart the chain, even n1,
     // which died first.
     const alone = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
-    expect(next({ servers: alone, chain, nowMs: 101_000 }, state)).toBe('return: n1@2')
-    expect(next({ servers, chain, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
+    expect(next({ servers: alone, chain: marked, nowMs: 101_000 }, state)).toBe('return: n1@2')
+    expect(next({ servers, chain: marked, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
   test('are dropped although others stay silent for longer than a session lives without its server', () => {
     const state = newPlannerState()
-    const stuck = { servers: [server('n2'), server('n3')], chain, silent: ['n2'] }
+    const stuck = { servers, chain: marked, silent: ['n2'] }
     expect(next(stuck, state)).toMatch(/^nothing/)
     expect(next({ ...stuck, nowMs: 111_999 }, state)).toMatch(/^nothing/)
     expect(next({ ...stuck, nowMs: 112_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
-  test('take an order to leave with them that the last one had', () => {
-    expect(next({ servers: [server('n2')], chain: config(4, 'n1 n2-') })).toBe('drop-gone: n2')
+  test('make the last one stay, although it was asked to leave', () => {
+    expect(next({ servers: [server('n2')], chain: config(4, 'n1- n2-') })).toBe('stay: n1- n2')
   })
 })
 
@@ -254,7 +285,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     expect(next({ servers: [server('n3')], chain, reports: [report('n3', 4, 'serving')] }, state)).toBe(
       'serve: n1 n2 n3',
     )
-    expect(next({ servers: [server('n3')], chain: config(5, 'n1 n2 n3') }, state)).toBe('drop-gone: n3')
+    expect(next({ servers: [server('n3')], chain: config(5, 'n1 n2 n3') }, state)).toBe('leave: n1- n2- n3')
   })
 })
 
@@ -288,9 +319,7 @@ describe('joining', () => {
     expect(next({ servers: three, chain: config(6, 'n1 n2') }, state)).toMatch(/n3 could not join/)
     expect(next({ servers: three, chain: config(6, 'n1 n2'), nowMs: 105_001 }, state)).toBe('join: n1 n2 +n3')
     const appended = config(6, 'n1 n2 n3*')
-    expect(next({ servers, chain: appended, reports: [report('n3', 6, 'failed')] })).toBe(
-      'drop-failed: n1 n2',
-    )
+    expect(next({ servers, chain: appended, reports: [report('n3', 6, 'failed')] })).toBe('leave: n1 n2 n3*-')
   })
 
   test('a server without room on its disk is no spare', () => {

@@ -3,6 +3,7 @@ import { recoverChains } from '../../../coordinator/manager/recovery.ts'
 import type { Proposal } from '../../../coordinator/manager/view.ts'
 import { isUnused, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
+import { LEASE_MS } from '../../../protocol/leases.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { checkSites, drawPlacement, drawSites } from './site-checks.ts'
 import { type Chain, type Server, World } from './world.ts'
@@ -14,7 +15,7 @@ const STEPS = 500
  * Checks a configuration that a chain manager writes. The check uses the true state of the simulated servers,
  * and not the manager's view, which may be stale.
  */
-function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs: number): void {
+function checkWrite(world: World, chain: Chain, proposal: Proposal): void {
   const { config: after, step } = proposal
   const before = chain.config
   const where = `${after.chain}@${after.epoch} ${step}: ${proposal.reason} at ${world.nowMs}`
@@ -59,13 +60,13 @@ function checkWrite(world: World, chain: Chain, proposal: Proposal, electedAtMs:
       expect(seed?.last ?? 0, `the seed holds all that was committed: ${where}`).toBe(chain.committed)
   }
   for (const member of before.members) {
-    if (kept.includes(incarnation(member)) || world.server(member.server)?.registered !== member.incarnation)
-      continue
-    const silent = step === 'reset' ? false : chain.silences.has(`${incarnation(member)}/${before.epoch}`)
-    const seeds = step === 'reset' && lives.includes(incarnation(member))
-    expect(silent || seeds, `${member.server} lives and was dropped: ${where}`).toBe(true)
+    if (kept.includes(incarnation(member))) continue
+    const fence = world.fences.get(member.server)
+    const fencedMs = fence?.isRaised ? world.nowMs - fence.sinceMs : 0
+    expect(fencedMs, `${member.server} may have a lease, and was dropped: ${where}`).toBeGreaterThanOrEqual(
+      LEASE_MS,
+    )
   }
-  if (step === 'drop-gone') expect(world.nowMs - electedAtMs, `grace: ${where}`).toBeGreaterThanOrEqual(6_000)
 }
 
 /** Checks that every serving member has every committed write, unless its disk was wiped. */
@@ -212,8 +213,8 @@ function runSeed(seed: number, totals: Record<string, number>): void {
   const hasSites = siteRng.chance(0.5)
   if (hasSites) drawSites(world, siteRng)
   const wiped = new Set<string>()
-  world.onWrite = (chain, proposal, electedAtMs) => {
-    checkWrite(world, chain, proposal, electedAtMs)
+  world.onWrite = (chain, proposal) => {
+    checkWrite(world, chain, proposal)
     // After a reset, the chosen server's data is authoritative, so earlier wipes no longer matter.
     if (proposal.step === 'reset')
       for (const key of wiped) if (key.startsWith(`${proposal.chain}/`)) wiped.delete(key)
@@ -260,7 +261,6 @@ describe('the planner in a hostile world', () => {
       'append',
       'serve',
       'drop-gone',
-      'drop-failed',
       'drop-left',
       'yield',
       'leave',

@@ -19,7 +19,7 @@ describe('more or fewer members', () => {
   test('surplus members leave one at a time, and only while all others serve', () => {
     const chain = config(9, 'n1 n2 n3 n4 n5')
     expect(next({ servers: five, chain })).toBe('leave: n1 n2 n3 n4 n5-')
-    expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4 n5-') })).toBe('nothing: ')
+    expect(next({ servers: five, fenced: {}, chain: config(9, 'n1 n2 n3 n4 n5-') })).toBe('nothing: ')
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4 n5*') })).toBe('nothing: ')
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3 n4-')
     expect(next({ servers: five, chain: config(9, 'n1 n2 n3') })).toBe('nothing: ')
@@ -93,7 +93,7 @@ describe('moving a head', () => {
   })
 
   test('any other change ends the yielding', () => {
-    expect(next({ ...order, servers: three.slice(0, 2), chain, reports })).toBe('drop-gone: n1 n2')
+    expect(next({ ...order, servers: three.slice(0, 2), chain, reports })).toBe('leave: n1 n2 n3-')
   })
 
   test('an overtaken head leaves, and joins again at once, also if there is a spare', () => {

@@ -138,7 +138,13 @@ export interface ViewSketch {
   readonly reports?: readonly ReplicaReport[]
   /** The servers to drain. `n1!` means: drain n1 at once. */
   readonly drains?: readonly string[]
+  /** While a member leaves, the others have reported in the chain's epoch, except for these. */
   readonly silent?: readonly string[]
+  /**
+   * The stated lease of each server whose fence is raised. Default: every member that leaves or is gone is
+   * fenced, and has returned its lease.
+   */
+  readonly fenced?: Readonly<Record<string, number>>
   readonly reset?: ChainView['reset']
   readonly factor?: number
   /** The server that is to be the head. */
@@ -168,7 +174,7 @@ export const view = (sketch: ViewSketch): ManagerView => ({
           {
             config: sketch.chain,
             dataVersion: 7,
-            reports: sketch.reports ?? [],
+            reports: [...(sketch.reports ?? []), ...signsOfLife(sketch)],
             reset: sketch.reset ?? null,
           },
         ],
@@ -184,8 +190,27 @@ export const view = (sketch: ViewSketch): ManagerView => ({
     heads: new Map(sketch.head === undefined ? [] : [[C0, asServerId(sketch.head)]]),
     balance: false,
   },
-  silent: new Set((sketch.silent ?? []).map(asServerId)),
+  fences: new Map(
+    Object.entries(sketch.fenced ?? returnedLeases(sketch)).map(([id, leaseMs]) => [
+      asServerId(id),
+      { isRaised: true, version: 1, leaseMs },
+    ]),
+  ),
 })
+
+function signsOfLife({ chain, silent = [] }: ViewSketch): ReplicaReport[] {
+  if (!chain?.members.some(({ leaving }) => leaving)) return []
+  return chain.members
+    .filter(({ server: id, leaving }) => !leaving && !silent.includes(id))
+    .map(({ server: id, incarnation }) => ({ ...report(id, chain.epoch, 'member'), incarnation }))
+}
+
+function returnedLeases({ chain, servers }: ViewSketch): Record<string, number> {
+  const isLive = (member: Member) =>
+    servers.some((one) => one.server === member.server && one.incarnation === member.incarnation)
+  const out = chain?.members.filter((member) => member.leaving || !isLive(member)) ?? []
+  return Object.fromEntries(out.map(({ server: id }) => [id, 0]))
+}
 
 /** Returns the planner's decision for c0, as `step: members`. */
 export function next(sketch: ViewSketch, state = newPlannerState()): string {

@@ -72,7 +72,12 @@ function viewOf(
     electedAtMs: asMillis(0),
     drains: new Map(),
     orders: NO_ORDERS,
-    silent: new Set(),
+    // Every lease is over, so that a chain can be removed at once.
+    fences: new Map(
+      configs.flatMap(({ members }) =>
+        members.map(({ server }) => [server, { isRaised: true, version: 1, leaseMs: 0 }]),
+      ),
+    ),
     options: {
       clusterId: 'x',
       chainCount: 2,

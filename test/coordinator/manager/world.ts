@@ -1,6 +1,13 @@
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { isAtRest } from '../../../coordinator/manager/rest.ts'
-import type { ChainView, DrainOrder, ManagerView, ResetOrder } from '../../../coordinator/manager/view.ts'
+import type {
+  ChainView,
+  DrainOrder,
+  FenceView,
+  FenceWrite,
+  ManagerView,
+  ResetOrder,
+} from '../../../coordinator/manager/view.ts'
 import {
   NO_ORDERS,
   newPlannerState,
@@ -19,6 +26,7 @@ import {
   type Incarnation,
   type ServerId,
 } from '../../../protocol/ids.ts'
+import { LEASE_MS } from '../../../protocol/leases.ts'
 import type { Placement } from '../../../protocol/site-placement.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
@@ -55,11 +63,10 @@ export interface Chain {
   readonly history: ChainConfig[]
   readonly reports: Map<ServerId, ReplicaReport>
   /**
-   * `handoffs` has the replicas that have received their predecessor's entries, and so may begin to serve.
-   * `silences` has those that have stopped answering. An element is `server/incarnation/epoch`.
+   * The replicas that have received their predecessor's entries, and so may begin to serve.
+   * An element is `server/incarnation/epoch`.
    */
   readonly handoffs: Set<string>
-  readonly silences: Set<string>
   committed: number
   reset: ResetOrder | null
   /**
@@ -99,6 +106,8 @@ export class World {
   readonly servers: Server[]
   readonly chains = new Map<ChainId, Chain>()
   readonly drains = new Map<ServerId, DrainOrder>()
+  /** The fences. A server is taken to renew its lease until the very moment at which its fence is raised. */
+  readonly fences = new Map<ServerId, { isRaised: boolean; version: number; sinceMs: number }>()
   /** Number of members that each chain should have now. */
   wanted: number
   chainCount: number
@@ -209,11 +218,9 @@ export class World {
     const fact = `${server.id}/${server.incarnation}/${config.epoch}`
     if (replica.failed) {
       replica.answers = false
-      chain.silences.add(fact)
       this.report(server, chainId, 'failed', null)
     } else if (member?.leaving) {
       replica.answers = false
-      chain.silences.add(fact)
       this.report(server, chainId, 'left', null)
     } else if (config.yielding) {
       this.report(server, chainId, member === config.members[0] ? 'yielded' : 'member', null)
@@ -231,7 +238,8 @@ export class World {
       replica.answers = true
       chain.handoffs.add(fact)
       this.report(server, chainId, 'serving', null)
-    }
+    } else if (chain.reports.get(server.id)?.epoch !== config.epoch)
+      this.report(server, chainId, 'member', null)
   }
 
   report(server: Server, chainId: ChainId, state: ReplicaReport['state'], suspects: ServerId | null): void {
@@ -328,7 +336,7 @@ export class World {
         chains: new Map(),
         drains: new Map(),
         orders: NO_ORDERS,
-        silent: new Set(),
+        fences: new Map(),
       },
     }
   }
@@ -347,7 +355,7 @@ export class World {
       const options = { ...view.options, replicationFactor, chainCount, autoBalance, placement }
       manager.view = { ...view, options, chains: this.#chainViews(null) }
     } else if (manager.stage === 1)
-      manager.view = { ...view, servers: this.#registrations(), silent: this.#silent() }
+      manager.view = { ...view, servers: this.#registrations(), fences: this.#fenceViews() }
     else if (manager.stage === 2) {
       const orders = { heads: new Map(this.heads), balance: this.balance }
       const health = new Map(
@@ -362,6 +370,7 @@ export class World {
       // Check only every sixteenth plan, because the check costs as much as planning.
       if (this.#plans++ % 16 === 0 && isAtRest(seen, manager.state, next)) checkRest(seen, manager.state)
       manager.proposals = [...next.proposals]
+      for (const fence of next.fences) this.#writeFence(fence)
       for (const { chain } of next.endedMoves) {
         this.heads.delete(chain)
         this.count('moves ended')
@@ -369,7 +378,7 @@ export class World {
       if (next.isBalanced) this.balance = false
     } else {
       const proposal = manager.proposals.shift()
-      if (proposal) this.write(proposal, manager.electedAtMs)
+      if (proposal) this.write(proposal)
       if (manager.proposals.length > 0) return
     }
     manager.stage = (manager.stage + 1) % 5
@@ -417,33 +426,35 @@ export class World {
     return registered
   }
 
-  /** Returns the registered servers that have not answered: all dead ones, and some random slow ones. */
-  #silent(): Set<ServerId> {
-    const registered = this.servers.filter((server) => server.registered !== null)
-    const silent = registered.filter(
-      (server) => !server.up || server.incarnation !== server.registered || this.draw(8) === 0,
-    )
-    return new Set(silent.map(({ id }) => id))
+  #fenceViews(): Map<ServerId, FenceView> {
+    return new Map([...this.fences].map(([id, fence]) => [id, { ...fence, leaseMs: LEASE_MS }]))
+  }
+
+  #writeFence({ server, isRaised, version }: FenceWrite): void {
+    if ((this.fences.get(server)?.version ?? -1) !== version) return
+    this.fences.set(server, { isRaised, version: version + 1, sinceMs: this.nowMs })
   }
 
   /** Writes a proposal with compare-and-set. The test's `checkWrite` checks every successful write. */
-  write(proposal: Proposal, electedAtMs: number): void {
+  write(proposal: Proposal): void {
     const chain: Chain = this.chains.get(proposal.chain) ?? {
       config: null,
       version: -1,
       history: [],
       reports: new Map(),
       handoffs: new Set<string>(),
-      silences: new Set<string>(),
       committed: 0,
       reset: null,
       resetEpoch: 0,
     }
-    if (chain.version !== proposal.expectedVersion) {
+    const isLifted = proposal.fenced?.some(
+      ({ server, version }) => this.fences.get(server)?.version !== version,
+    )
+    if (chain.version !== proposal.expectedVersion || isLifted) {
       this.count('lost compare-and-set')
       return
     }
-    this.onWrite(chain, proposal, electedAtMs)
+    this.onWrite(chain, proposal)
     this.count(proposal.step)
     if (proposal.step === 'reset') {
       const seed = proposal.config.members[0]
@@ -457,7 +468,7 @@ export class World {
     this.chains.set(proposal.chain, chain)
   }
 
-  onWrite: (chain: Chain, proposal: Proposal, electedAtMs: number) => void = () => {}
+  onWrite: (chain: Chain, proposal: Proposal) => void = () => {}
 
   // ---- healing ----
 

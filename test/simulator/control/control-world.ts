@@ -13,6 +13,8 @@ export const SESSION_TIMEOUT_MS = 2_000
 
 /** A simulated control plane: coordinators, separate managers, and fake servers without data. */
 export class ControlWorld extends Ensemble {
+  readonly started: PretendServer[] = []
+
   /** @param options.size - number of coordinators. Default: 1. */
   constructor(seed = 1, options: { readonly size?: number; readonly verbose?: boolean } = {}) {
     super(seed, { size: 1, ...options })
@@ -50,6 +52,7 @@ export class ControlWorld extends Ensemble {
     const server = new PretendServer({ process: this.addProcess(name), network: this.network }, this.members)
     server.sessionTimeoutMs = sessionTimeoutMs
     server.start()
+    this.started.push(server)
     return server
   }
 
@@ -85,8 +88,16 @@ export class PretendServer implements MembershipServer {
   holds: MembershipServer['holds'] = {}
   /** End of the lease on the server's clock. */
   leaseUntilMs = 0
+  /** Whether the newest configuration that the server knows names this incarnation. */
+  isMember = false
+  /** While this is set, the server takes no configuration, as if its disk hung. */
+  isStuck = false
+  readonly #waiting: (() => void)[] = []
   lostSessions = 0
   isDelegating = false
+  readonly delegationMs = 1_000
+  /** The readers that the server pretends to have. */
+  readers: 'none' | 'plain' | 'caching' = 'plain'
   sessionTimeoutMs: number | null = SESSION_TIMEOUT_MS
   /** The options of the cluster, as the server remembers them. */
   options: ClusterOptions = CLUSTER
@@ -109,6 +120,7 @@ export class PretendServer implements MembershipServer {
   start(): void {
     const { id } = this
     this.leaseUntilMs = 0
+    this.isMember = false
     this.incarnation = asIncarnation(this.incarnation + 1)
     this.process.start(() => {
       this.membership = new SimMembership(this.#site, {
@@ -117,11 +129,13 @@ export class PretendServer implements MembershipServer {
         coordinators: this.#coordinators,
         sessionTimeoutMs: this.sessionTimeoutMs,
         memory: this,
-        touchLagMs: 0,
         registration: { server: id, host: id, port: 1, httpPort: 0, zone: id, dataId: id },
         nextIncarnation: () => asIncarnation(this.incarnation + 1),
       })
       this.membership.start(this.incarnation)
+      this.process.timers.every(100, () => {
+        if (this.readers !== 'none') this.membership?.noteReader(this.readers === 'caching')
+      })
     })
   }
 
@@ -137,6 +151,8 @@ export class PretendServer implements MembershipServer {
     this.leaseUntilMs = 0
   }
 
+  setStanding(): void {}
+
   learnOptions(options: ClusterOptions): void {
     this.options = options
   }
@@ -147,6 +163,7 @@ export class PretendServer implements MembershipServer {
 
   loseSession(): void {
     this.leaseUntilMs = 0
+    this.isMember = false
     this.lostSessions += 1
   }
 
@@ -159,16 +176,26 @@ export class PretendServer implements MembershipServer {
     this.onServer()
   }
 
+  /** Ends `isStuck`, and takes the configurations that have waited. */
+  takeConfigurations(): void {
+    this.isStuck = false
+    this.process.kernel.scheduler.promised()
+    for (const take of this.#waiting.splice(0)) take()
+  }
+
   learnConfig(config: ChainConfig): Promise<void> {
+    if (this.isStuck) return new Promise((taken) => this.#waiting.push(() => taken(this.learnConfig(config))))
     this.onConfig(config)
     const isMe = (one: { server: string; incarnation: number } | null) =>
       one?.server === this.id && one.incarnation === this.incarnation
     const member = config.members.find(isMe)
+    this.isMember = member !== undefined
     if (member) this.holds = { ...this.holds, [config.chain]: { epoch: config.epoch, last: 1, commit: 1 } }
     let state: ReplicaReport['state'] | null = null
     if (isMe(config.joining)) state = 'synced'
     else if (member?.leaving) state = 'left'
     else if (member && !member.serving) state = 'serving'
+    else if (member) state = 'member'
     if (state !== null) {
       const { id: server, incarnation } = this
       this.membership?.report(config.chain, {

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import type { CoordinatorState } from '../../../client/coordinator/api.ts'
-import { CLUSTER } from '../../support/cluster-options.ts'
 import { ControlWorld, SESSION_TIMEOUT_MS } from './control-world.ts'
 
 /** Starts one coordinator, and waits until it serves. */
@@ -77,34 +76,6 @@ describe('a session', () => {
 })
 
 describe('membership', () => {
-  for (const rate of [0.95, 1, 1.05]) {
-    test(`a lease ends before the session does, with a clock of rate ${rate} (ReadUnderLease)`, async () => {
-      const world = await elected()
-      const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
-      await session.ask((client) => client.ensurePath('/catenary/servers'))
-      await session.ask((client) => client.ensurePath('/catenary/lives'))
-      await session.ask((client) => client.create('/catenary/cluster', JSON.stringify(CLUSTER)))
-      const server = world.startServer('n1')
-      server.process.setClockRate(rate)
-      await world.seconds(10)
-      for (let i = 0; i < 200; i++) {
-        expect(server.hasLease).toBe(true)
-        await world.seconds(0.05)
-      }
-      world.network.cut('n1', 'coordinator-1')
-      let leaseEndedMs = 0
-      while (world.text('/catenary/servers/n1') !== null) {
-        await world.seconds(0.005)
-        if (leaseEndedMs === 0 && !server.hasLease) leaseEndedMs = world.scheduler.nowUs / 1000
-      }
-      expect(leaseEndedMs).toBeGreaterThan(0)
-      expect(leaseEndedMs).toBeLessThan(world.scheduler.nowUs / 1000)
-      world.heal()
-      await world.seconds(5)
-      expect(server).toMatchObject({ lostSessions: 1, incarnation: 2, hasLease: true })
-    })
-  }
-
   test('an unexpected error ends the simulated process, and that one only', async () => {
     const world = new ControlWorld()
     world.startManager('manager')

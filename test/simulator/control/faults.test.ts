@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { registrationFromJson } from '../../../runtime/cluster-znodes.ts'
+import { configFromJson, memberOf } from '../../../protocol/chain-config.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
@@ -12,8 +12,8 @@ class FaultyWorld extends ControlWorld {
   readonly managers: readonly ManagerProcess[]
   readonly servers: readonly PretendServer[]
   readonly #rng: Rng
-  /** The zxid at which each incarnation of a server was registered. */
-  readonly #registeredAt = new Map<string, number>()
+  /** The newest epoch so far. The coordinators that run may know only an older one. */
+  #epoch = 0
 
   constructor(seed: number, size: number) {
     super(seed, { size })
@@ -57,19 +57,12 @@ class FaultyWorld extends ControlWorld {
     }
   }
 
-  /**
-   * Checks that no chain manager can consider a server dead while the server's lease is valid. For that, each
-   * coordinator that has applied the server's registration must still have its znode.
-   */
-  #checkLease({ id, incarnation, hasLease }: PretendServer): void {
-    const member = `${id} ${incarnation}`
-    for (const { zxid, nodes } of this.trees) {
-      const data = nodes.get(`/catenary/servers/${id}`)?.data
-      const registration = data ? registrationFromJson(new TextDecoder().decode(data)) : null
-      const seenAt = this.#registeredAt.get(member) ?? Number.POSITIVE_INFINITY
-      if (registration?.incarnation === incarnation) this.#registeredAt.set(member, Math.min(zxid, seenAt))
-      else if (hasLease) expect(zxid, member).toBeLessThan(seenAt)
-    }
+  /** Checks that a server that takes itself for a member, and has a lease, has not been dropped. */
+  #checkLease({ id, hasLease, isMember }: PretendServer): void {
+    const config = configFromJson(this.text('/catenary/chains/c0') ?? '')
+    if (!hasLease || !isMember || config === null || config.epoch < this.#epoch) return
+    this.#epoch = config.epoch
+    expect(memberOf(config, id), id).not.toBeNull()
   }
 
   healEverything(): void {
@@ -95,7 +88,7 @@ describe('whatever happens to processes, links and clocks', () => {
   test.each([
     { size: 1, who: 'one coordinator', seeds: 15 },
     { size: 3, who: 'an ensemble of three', seeds: 6 },
-  ])('a lease ends before its session does, and all is well soon after: $who, $seeds seeds', async (run) => {
+  ])('no member is dropped under its lease, and all is well soon after: $who, $seeds seeds', async (run) => {
     for (let seed = 1; seed <= run.seeds; seed++) {
       const world = new FaultyWorld(seed, run.size)
       for (let i = 0; i < FAULTS; i++) {

@@ -1,0 +1,108 @@
+/**
+ * The rules that take a member out of a chain (ARCHITECTURE §4). First a configuration marks the member as
+ * leaving. The mark makes the manager raise the fence of the member's server (see fences.ts), and it asks the
+ * other members for a sign of life. A later configuration drops the member.
+ */
+import type { Member } from '../../protocol/chain-config.ts'
+import { LEASE_MS } from '../../protocol/leases.ts'
+import { type ChainCase, type Change, release, stateOf, without } from './chain-case.ts'
+import { isLeaseOver } from './fences.ts'
+import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
+
+const names = (members: readonly Member[], separator = ', ') =>
+  members.map(({ server }) => server).join(separator)
+
+/**
+ * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps
+ * serving. This can happen when an operator asks one member to leave and the other members then die.
+ */
+export function keepOneStaying({ config, liveServing }: ChainCase): Change | null {
+  if (!liveServing.every(({ leaving }) => leaving)) return null
+  return {
+    step: 'stay',
+    members: config.members.map((one) => (liveServing.includes(one) ? { ...one, leaving: false } : one)),
+    reason: `${names(liveServing)} must stay: nobody else serves ${config.chain}`,
+  }
+}
+
+/** Marks the members whose sessions have ended, or whose servers have begun a new incarnation. */
+export function markGone(chain: ChainCase): Change | null {
+  const { config, view } = chain
+  const gone = config.members.filter((member) => !member.leaving && !isLive(view, member))
+  if (gone.length === 0) return null
+  return {
+    step: 'leave',
+    members: config.members.map((member) => (gone.includes(member) ? { ...member, leaving: true } : member)),
+    reason: `${names(gone)} ${whyGone(chain, gone)}: to be dropped from ${config.chain}`,
+  }
+}
+
+const whyGone = ({ view }: ChainCase, gone: readonly Member[]): string =>
+  gone.every(({ server }) => view.servers.has(server))
+    ? 'restarted, or lost its session'
+    : 'has lost its session'
+
+export function markFailedNewcomer(chain: ChainCase): Change | null {
+  const failed = chain.config.members.find(
+    (member) => !member.serving && !member.leaving && stateOf(chain, member) === 'failed',
+  )
+  return failed ? release(chain, failed, 'cannot take part') : null
+}
+
+/** Drops the leaving members whose leases are over, once the other members have given a sign of life. */
+export function dropLeaving(chain: ChainCase): Change | null {
+  const { config, state, view } = chain
+  const dropped = config.members.filter(
+    (member) => member.leaving && isLeaseOver(view, state, member.server) && !endsItsWork(chain, member),
+  )
+  if (dropped.length === 0) return null
+  const waitedMs = Math.min(...dropped.map((member) => leavingForMs(chain, member)))
+  const silent = dropped.some(({ serving }) => serving) ? silentMembers(chain, waitedMs) : []
+  if (silent.length > 0) {
+    if (waitedMs >= LEASE_MS)
+      chain.wait(
+        `${config.chain} goes on without ${names(dropped)} once the manager has heard from ${names(silent)}`,
+      )
+    return null
+  }
+  const members = without(config, dropped)
+  const areGone = dropped.every((member) => !isLive(view, member))
+  const why = areGone ? whyGone(chain, dropped) : 'has no lease any more'
+  return {
+    step: areGone ? 'drop-gone' : 'drop-left',
+    members,
+    joining: config.joining && isLive(view, config.joining) ? config.joining : null,
+    reason: `${names(dropped)} ${why}: dropped from ${config.chain}; ${names(members, ' -> ')} remain`,
+  }
+}
+
+const leavingForMs = ({ view, state, config }: ChainCase, { server }: Member): number =>
+  view.nowMs - (state.leavingSinceMs.get(`${config.chain}/${server}`) ?? view.nowMs)
+
+/**
+ * Whether a healthy member that leaves on purpose still gets time to report `left`. A head first finishes its
+ * writes, so that no client is left in doubt. Safety does not rest on this wait.
+ */
+function endsItsWork(chain: ChainCase, member: Member): boolean {
+  const { config, state, view } = chain
+  const isOnPurpose = isDraining(view, member.server) || state.releases.get(config.chain) === member.server
+  const said = stateOf(chain, member)
+  if (!isOnPurpose || !isLive(view, member) || said === 'left' || said === 'failed') return false
+  return leavingForMs(chain, member) < state.limits.leaveMs
+}
+
+/**
+ * Returns the staying members that may have died together with the leaving ones. A sign of life is a report
+ * in the present epoch, because that epoch began with the mark or after it. While this list is not empty, the
+ * manager drops no member, because a dropped member is not allowed to restore the chain. For example:
+ * 1. n1, n2 and n3 are killed at the same moment. The session of n1 expires first.
+ * 2. Without n1, the chain would be n2 -> n3, and soon n3 alone. Then only n3 could restore it.
+ * 3. If all three stay in the chain, any of them can restore it, because each has every acknowledged write.
+ *
+ * The manager waits for at most two session timeouts. A session that lasts longer belongs to a live server.
+ */
+function silentMembers(chain: ChainCase, waitedMs: number): Member[] {
+  if (waitedMs >= (chain.state.limits.signOfLifeMs ?? 2 * sessionTimeoutOf(chain.view))) return []
+  // Rule: no-sign-of-life
+  return chain.liveServing.filter((member) => !member.leaving && stateOf(chain, member) === undefined)
+}

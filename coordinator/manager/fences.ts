@@ -1,0 +1,71 @@
+/**
+ * The one way in which a member is dropped (ARCHITECTURE §5). It needs no help from that member:
+ * 1. The manager raises the fence of the member's server. From then on, no renewal of its lease commits.
+ * 2. It reads the length that the last renewal has stated, and waits that long.
+ * 3. It writes the configuration without the member, in a transaction that checks the fence.
+ * 4. It lifts the fence when no chain waits to drop that server any more.
+ *
+ * The rules of the planner decide who is dropped. This file decides when.
+ */
+import type { ServerId } from '../../protocol/ids.ts'
+import { checkFenced } from './assertions.ts'
+import {
+  droppedBy,
+  type FenceWrite,
+  type ManagerView,
+  type Plan,
+  type PlannerState,
+  type Proposal,
+} from './view.ts'
+
+/** Notes when this manager first saw each raised fence. The fence was raised before that time. */
+export function observeFences({ fences, nowMs }: ManagerView, { fencesSeen }: PlannerState): void {
+  for (const [server, { isRaised, version }] of fences) {
+    // Rule: wait-of-an-earlier-fence
+    const isNew = fencesSeen.get(server)?.version !== version
+    if (isRaised && isNew) fencesSeen.set(server, { version, atMs: nowMs })
+  }
+}
+
+/** Returns the time at which a server's lease has certainly ended, or infinity if it may still renew. */
+function leaseEndOf({ fences }: ManagerView, { fencesSeen }: PlannerState, server: ServerId): number {
+  const fence = fences.get(server)
+  const seen = fencesSeen.get(server)
+  return fence?.isRaised && seen !== undefined ? seen.atMs + fence.leaseMs : Number.POSITIVE_INFINITY
+}
+
+/** Whether a server is fenced, and neither it nor a client's cache answers reads under its lease any more. */
+export function isLeaseOver(view: ManagerView, state: PlannerState, server: ServerId): boolean {
+  // Rule: dropped-under-its-lease
+  return view.nowMs >= leaseEndOf(view, state, server)
+}
+
+/**
+ * Holds back each proposal that drops a member whose lease may be alive, and plans the fences. A fence that
+ * nothing waits for is lifted, also if another manager has raised it.
+ *
+ * @param leaving - the servers that are marked as leaving in a chain that can go on without them.
+ */
+export function throughFences(
+  view: ManagerView,
+  state: PlannerState,
+  { proposals, leaving }: { readonly proposals: readonly Proposal[]; readonly leaving: Iterable<ServerId> },
+): Pick<Plan, 'proposals' | 'fences' | 'wakeAtMs'> {
+  const wanted = new Set(leaving)
+  const ready: Proposal[] = []
+  for (const proposal of proposals) {
+    const dropped = droppedBy(view, proposal)
+    for (const server of dropped) wanted.add(server)
+    if (!dropped.every((server) => isLeaseOver(view, state, server))) continue
+    const fenced = dropped.map((server) => ({ server, version: versionOf(view, server) }))
+    ready.push(fenced.length === 0 ? proposal : { ...proposal, fenced })
+  }
+  for (const proposal of ready) checkFenced(view, proposal)
+  const fences = [...new Set([...wanted, ...view.fences.keys()])]
+    .filter((server) => wanted.has(server) !== (view.fences.get(server)?.isRaised ?? false))
+    .map((server): FenceWrite => ({ server, isRaised: wanted.has(server), version: versionOf(view, server) }))
+  const ends = [...wanted].map((server) => leaseEndOf(view, state, server))
+  return { proposals: ready, fences, wakeAtMs: Math.min(...ends.filter((endMs) => endMs > view.nowMs)) }
+}
+
+const versionOf = ({ fences }: ManagerView, server: ServerId): number => fences.get(server)?.version ?? -1

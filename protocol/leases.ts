@@ -1,0 +1,31 @@
+/** The lengths of read leases, and the content of the znodes that hold them (ARCHITECTURE §5). */
+
+/** The length of a lease if the coordinators are near and no client caches keys. */
+export const LEASE_MS = 250
+/** A lease grows with the round trip to the coordinators, up to this length. */
+export const FAR_LEASE_MS_MAX = 2_000
+/** The highest bound that an operator may set for delegations. A lease is longer by that bound. */
+export const DELEGATION_MS_MAX = 3_000
+/** No server states a longer lease. The manager assumes this length if it cannot read the stated one. */
+export const LEASE_MS_MAX = FAR_LEASE_MS_MAX + DELEGATION_MS_MAX
+
+/**
+ * The content of `/catenary/leases/<server>`, which only that server writes. The znode outlives the server's
+ * sessions and incarnations.
+ */
+export interface StatedLease {
+  /**
+   * Every lease and every delegation of the server ends within this time after the write. 0 means that the
+   * server has returned its lease.
+   */
+  readonly ms: number
+}
+
+/**
+ * The content of `/catenary/fences/<server>`, which the manager changes. The znode is never deleted, so its
+ * version names one raise of the fence.
+ */
+export interface Fence {
+  /** While the fence is raised, the server gets no lease. */
+  readonly isRaised: boolean
+}
