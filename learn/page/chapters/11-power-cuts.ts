@@ -6,13 +6,16 @@ import { board } from './scene.ts'
 /** Slow disks, so that the reader can see the time before a write is durable. */
 const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000 }
 
+/**
+ * The second write comes more than five seconds after the first, which a store has then written to its disk.
+ */
 const story = [
   put(0, 'client-1', 'x', '1'),
-  put(2000, 'client-1', 'x', '2'),
-  at(2150, { type: 'blackout' }),
-  ...COORDINATORS.map((coordinator) => restart(3000, coordinator)),
-  ...['n1', 'n2', 'n3'].map((server) => restart(3000, server)),
-  get(14_000, 'client-2', 'x'),
+  put(6000, 'client-1', 'x', '2'),
+  at(6150, { type: 'blackout' }),
+  ...COORDINATORS.map((coordinator) => restart(7000, coordinator)),
+  ...['n1', 'n2', 'n3'].map((server) => restart(7000, server)),
+  get(18_000, 'client-2', 'x'),
 ]
 
 export const POWER_CUTS: Chapter = {
@@ -36,8 +39,8 @@ export const POWER_CUTS: Chapter = {
       outcome: 'The acknowledged write is lost. The reader gets 1, which is not linearizable.',
       options: { ...SLOW_DISKS, durability: 'memory' },
       actions: story,
-      fromMs: BEGIN_MS + 1900,
-      untilMs: BEGIN_MS + 19_000,
+      fromMs: BEGIN_MS + 5900,
+      untilMs: BEGIN_MS + 23_000,
       expect: { verdict: 'not-linearizable' },
       stops: [
         stop(
@@ -125,8 +128,8 @@ export const POWER_CUTS: Chapter = {
       outcome: 'The write is not acknowledged yet when the power fails. No acknowledged write is lost.',
       options: SLOW_DISKS,
       actions: story,
-      fromMs: BEGIN_MS + 1900,
-      untilMs: BEGIN_MS + 19_000,
+      fromMs: BEGIN_MS + 5900,
+      untilMs: BEGIN_MS + 23_000,
       stops: [
         stop(
           'x is 1 on every disk. In this run, the tail commits a write only when all disks have it.',

@@ -75,16 +75,16 @@ export const CHAIN_OR_QUORUM: Chapter = {
       outcome: 'The write takes longer than half a second.',
       actions: [
         put(-1500, 'client-1', 'x', '1'),
-        at(-500, { type: 'slow', node: 'n2', costMs: 60 }),
+        at(-500, { type: 'slow', node: 'n2', costMs: 40 }),
         put(0, 'client-1', 'x', '2'),
       ],
       fromMs: BEGIN_MS - 200,
       untilMs: BEGIN_MS + 6000,
       stops: [
         stop(
-          'n2 is alive but slow: it needs 60 ms for each message.',
+          'n2 is alive but slow: it needs 40 ms for each message.',
           'n2',
-          ({ servers }) => servers[1]?.slowMs === 60,
+          ({ servers }) => servers[1]?.slowMs === 40,
         ),
         stop(
           'Client 1 writes x = 2. The head has the write at once, and passes it to n2.',

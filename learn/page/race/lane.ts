@@ -2,6 +2,7 @@ import type { ReadPolicy } from '../../../client/core/events.ts'
 import type { Batch } from '../../../protocol/codec/batch.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import { isProbe } from '../../../protocol/peer-messages.ts'
 import { slotOf } from '../../../protocol/slots.ts'
 import { outputOf } from '../../../sim/client/kv-operations.ts'
 import type { Waiter } from '../../../sim/client/sim-client.ts'
@@ -183,6 +184,7 @@ export class Lane implements ShownLane {
     if (parcel.listener !== STORE_LISTENER) return
     const ends = { from: this.#names.indexOf(parcel.from), to: this.#names.indexOf(parcel.to) }
     const contents = contentsOf(parcel.payload as Batch)
+    if (contents.length === 0) return
     if (end === 'from') {
       const purpose = contents.find((each) => each.purpose !== 'other')?.purpose ?? 'other'
       const sentMs = this.#nowMs
@@ -267,7 +269,9 @@ const CLIENT_CONTENTS: Readonly<Record<string, Content>> = {
 function contentsOf(batch: Batch): Content[] {
   if (batch.type !== 'chain')
     return batch.messages.map(({ type }) => CLIENT_CONTENTS[type] ?? { purpose: 'other', values: 0 })
-  return batch.items.map(({ message }) => {
+  // Probes serve the manager, and are the same in all protocols. So they are no part of the race.
+  const items = batch.items.filter(({ message }) => !isProbe(message))
+  return items.map(({ message }) => {
     const appended = message.type === 'append' ? message.entries.length : 0
     const values = message.type === 'encoded' ? raftEntryCount(message.payload) : appended
     return { purpose: values > 0 ? 'write' : 'other', values }
