@@ -39,6 +39,10 @@ export async function writeJsonAside(path: string, content: unknown): Promise<vo
   await writeAndSyncAside(path, 'r+', text)
 }
 
+/** Overwrites the start of a file, or creates it, and syncs it in the background. This is not atomic. */
+export const overwriteAside = (path: string, content: string): Promise<void> =>
+  writeAndSyncAside(path, fs.constants.O_WRONLY | fs.constants.O_CREAT, content)
+
 /**
  * Creates a file atomically, so that no reader sees it half-written. Returns false if the file already
  * exists.
@@ -73,7 +77,7 @@ function writeTemporary(path: string, content: string): string {
 /**
  * Only the sync runs in a pool thread. The write fills the page cache, which is quicker than the handover.
  */
-async function writeAndSyncAside(path: string, flags: 'r+' | 'wx', content: string): Promise<void> {
+async function writeAndSyncAside(path: string, flags: 'r+' | 'wx' | number, content: string): Promise<void> {
   const fd = fs.openSync(path, flags)
   try {
     fs.writeFileSync(fd, content)

@@ -12,7 +12,7 @@ import { closedLines } from '../../runtime/closed-lines.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
-import { writeJsonAside } from '../../runtime/storage/atomic-file.ts'
+import { overwriteAside } from '../../runtime/storage/atomic-file.ts'
 import type { DataDirectory } from '../../runtime/storage/data-directory.ts'
 import { type DiskSpace, diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { openWal, type Wal } from '../../runtime/storage/wal/wal.ts'
@@ -107,7 +107,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
     disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
     probeDisk: (onEnded) => {
       // A failure is left to the next real write, which reports it.
-      writeJsonAside(join(options.data.path, PROBE_FILE), Date.now()).then(onEnded, onEnded)
+      overwriteAside(join(options.data.path, PROBE_FILE), `${Date.now()}\n`).then(onEnded, onEnded)
     },
     isStoreWriting,
     cpuMs: () => {
