@@ -28,6 +28,8 @@ export class Ear implements TransportEvents {
   readonly payloads: { from: string; payload: Uint8Array; principal: Principal }[] = []
   readonly refusals: { peer: string; reason: string }[] = []
   readonly downs: { peer: string; reason: string }[] = []
+  /** The peers at whose address nobody listened. */
+  readonly absent: string[] = []
   readonly ups: string[] = []
   readonly errors: { remote: string; reason: string }[] = []
   #waiters: { holds: () => boolean; resolve: () => void }[] = []
@@ -37,8 +39,9 @@ export class Ear implements TransportEvents {
     this.#wake()
   }
 
-  onDown(peer: string, reason: string): void {
+  onDown(peer: string, reason: string, isRefused = false): void {
     this.downs.push({ peer, reason })
+    if (isRefused) this.absent.push(peer)
     this.#wake()
   }
 

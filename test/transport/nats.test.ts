@@ -157,6 +157,7 @@ describe('with a broker of small payloads', () => {
     expect(n1.send('n2', numbered(1))).toBe(true)
     await ear.until('the report', () => ear.downs.length > 0)
     expect(ear.downs).toEqual([{ peer: 'n2', reason: 'nobody listens on its subject' }])
+    expect(ear.absent).toEqual(['n2'])
     expect(n1.send('not.a.name', numbered(1))).toBe(false)
     await n1.close()
   })

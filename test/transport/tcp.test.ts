@@ -183,6 +183,7 @@ describe('tcp links', () => {
     client.setAddress('n1', silent)
     expect(client.send('n1', numbered(0))).toBe(true)
     await ear.until('a timeout', () => ear.downs.some(({ reason }) => /no hello within 500 ms/.test(reason)))
+    expect(ear.absent).toEqual([])
   })
 
   test('nobody listens: each failed dial is reported, and none is tried without something to send', async () => {
@@ -196,6 +197,7 @@ describe('tcp links', () => {
     client.send('n1', numbered(1))
     await ear.until('the second failure, after a pause', () => ear.downs.length === 2)
     expect(ear.downs.every(({ reason }) => /ECONNREFUSED/.test(reason))).toBe(true)
+    expect(ear.absent).toEqual(['n1', 'n1'])
   })
 
   test('forgetting an address closes the link and refuses what follows', async () => {

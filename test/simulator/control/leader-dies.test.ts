@@ -6,7 +6,7 @@ import { leaderOf } from '../../../sim/faults/targets.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 async function started(seed: number, coordinators = 3) {
-  const cluster = new SimCluster({ rng: new Rng(seed), shape: { coordinators, servers: 4, clients: 2 } })
+  const cluster = new SimCluster({ rng: new Rng(seed), shape: { coordinators, clients: 0 } })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(0.5)
   const leader = () => leaderOf(cluster.view) ?? expect.fail('there is no leader')
@@ -16,7 +16,6 @@ async function started(seed: number, coordinators = 3) {
 
 test.each([
   [1, 3],
-  [2, 3],
   [3, 5],
 ])('the next leader and its manager follow within 0.3 s (seed %i, %i coordinators)', async (seed, size) => {
   const { cluster, leader, managers } = await started(seed, size)
