@@ -76,6 +76,7 @@ const LONGER = [
     'write-order',
     'idle-client',
     'proxy-moves',
+    'sites',
   ].map((name) => `test/cluster/${name}.test.ts`),
 ]
 const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []

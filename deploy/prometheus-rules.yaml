@@ -62,7 +62,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Members of a chain share a zone, although servers run in other zones
+          summary: A chain lacks members in a site, or its members share a zone although servers run in other zones
           action: catenary status names the chain and says what to do.
       - alert: CatenaryMemberDemoted
         expr: max(catenary_manager_probations) > 0

@@ -31,7 +31,7 @@ export const MANAGER_FAMILIES: readonly Family<ManagerView>[] = [
   ),
   gaugeOf(
     'catenary_manager_misplaced_chains',
-    'Chains whose members share a zone although servers in others run; /status says which',
+    'Chains that lack members in a site, or could use more zones; /status says which',
     ({ misplaced }) => misplaced.length,
   ),
   gaugeOf(

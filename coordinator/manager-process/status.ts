@@ -15,7 +15,7 @@ export const managerStatusSchema = v.object({
   cluster: v.nullable(clusterOptionsSchema),
   /** The chains that were waiting for something in the manager's last plan, each with the reason. */
   waiting: v.array(chainNoteSchema),
-  /** Chains that have several members in one failure zone, although other zones are available. */
+  /** Chains that lack members in a site, or could use more failure zones. */
   misplaced: v.array(chainNoteSchema),
   /** The running servers that are on probation, each with the evidence for its demotion. */
   demoted: v.optional(v.array(chainNoteSchema), []),

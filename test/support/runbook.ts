@@ -1,9 +1,11 @@
 /** Runs the commands of docs/OPERATIONS.md exactly as they are written there. */
+
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
+import { LocalProcess } from '../../sim/local-cluster/local-process.ts'
 import { builtEntry } from './cluster.ts'
 
 const RUNBOOK = readFileSync(join(import.meta.dirname, '..', '..', 'docs', 'OPERATIONS.md'), 'utf8')
@@ -21,26 +23,63 @@ export function commandsBelow(text: string): string[] {
 /** A shell in which the machines of the runbook are the processes of this cluster. */
 export class Operator {
   readonly #cluster: LocalCluster
+  /** The commands that were started with `&`. */
+  readonly #jobs: LocalProcess[] = []
 
   constructor(cluster: LocalCluster) {
     this.#cluster = cluster
   }
 
   async type(command: string): Promise<void> {
-    const unit = /^systemctl restart catenary-(?:server|coordinator)@(\S+)$/.exec(command)?.[1]
-    if (unit === undefined) return this.#run(command)
+    const [, verb, unit] = /^systemctl (start|stop|restart) catenary-\w+@(\S+)$/.exec(command) ?? []
+    if (unit === undefined) {
+      const here = this.#withLocalAddresses(command)
+      return here.endsWith(' &') ? this.#startJob(here) : this.#run(here)
+    }
     // Like systemctl, return as soon as the process has started, without waiting until it is ready.
-    await this.#cluster.process(unit).stop()
-    this.#cluster.process(unit).start()
+    if (verb !== 'start') await this.#cluster.process(unit).stop()
+    if (verb !== 'stop') this.#cluster.process(unit).start()
+  }
+
+  /** Ends the commands that run in the background. */
+  async close(): Promise<void> {
+    await Promise.all(this.#jobs.map((job) => job.kill()))
+  }
+
+  /** The machine 10.0.0.1 has the ports of coordinator-1 and n1, and so on. */
+  #withLocalAddresses(command: string): string {
+    const cluster = this.#cluster
+    return command.replaceAll(/10\.0\.0\.(\d)((?::\d+)+)/g, (_, n: string, ports: string) => {
+      const local: Record<string, number> = {
+        2181: cluster.port(`coordinator-${n}`),
+        2881: cluster.peerPort(`coordinator-${n}`),
+        8001: cluster.httpPort(`n${n}`),
+        9001: cluster.httpPort(`coordinator-${n}`),
+      }
+      return `127.0.0.1${ports.replaceAll(/\d+/g, (port) => String(local[port]))}`
+    })
+  }
+
+  #startJob(command: string): void {
+    const { logDirectory, options } = this.#cluster
+    const name = `job-${this.#jobs.length + 1}`
+    const words = command.split(' ').slice(2, -1)
+    const args = [...words.map((word) => word.replace(/^\./, options.directory)), '--http-port', '0']
+    const job = new LocalProcess({
+      name,
+      entry: builtEntry(),
+      args,
+      logFile: join(logDirectory, `${name}.log`),
+    })
+    this.#jobs.push(job)
+    job.start()
   }
 
   async #run(command: string): Promise<void> {
-    const { coordinatorAddresses, clientServers } = this.#cluster
-    const here = command
-      .replaceAll(/10\.0\.0\.(\d):9001/g, (_, n) => `127.0.0.1:${this.#cluster.httpPort(`coordinator-${n}`)}`)
-      .replaceAll(/10\.0\.0\.(\d):8001/g, (_, n) => `127.0.0.1:${this.#cluster.httpPort(`n${n}`)}`)
+    const { coordinatorAddresses, clientServers, options } = this.#cluster
     const npx = `npx() { shift; ${process.execPath} ${builtEntry()} "$@"; }`
-    await promisify(execFile)('bash', ['-euc', `${npx}; ${here}`], {
+    await promisify(execFile)('bash', ['-euc', `${npx}; ${command}`], {
+      cwd: options.directory,
       env: {
         ...process.env,
         CATENARY_COORDINATOR: coordinatorAddresses.join(','),

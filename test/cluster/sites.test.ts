@@ -1,0 +1,189 @@
+/** Runs "Two or three sites" of docs/OPERATIONS.md on real processes, with 80 ms between the sites. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { type Client, connect } from '../../client/index.ts'
+import { type LocalCluster, layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { builtEntry, checkLogs, membersOf, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
+import { DistantSites } from '../support/distant-sites.ts'
+import { commandsBelow, Operator } from '../support/runbook.ts'
+
+const ROUND_TRIP_MS = 80
+
+interface Story {
+  readonly cluster: LocalCluster
+  /** Opens a client in this site. Its own links are not delayed. */
+  clientIn(site: string): Promise<Client>
+  /** Types the commands of the first snippet below this text of the runbook. */
+  follow(text: string): Promise<void>
+  /** Kills all processes of a site, and returns their names. */
+  lose(site: string): Promise<string[]>
+  /** Waits until the chain has these sites, head first. Then it writes a key, and reads all earlier ones. */
+  becomes(sites: string): Promise<void>
+}
+
+/** Runs a story on a new cluster. The two texts have one letter for each process: its site. */
+async function withSites(
+  { servers, coordinators, placement }: { servers: string; coordinators: string; placement: string },
+  tell: (story: Story) => Promise<void>,
+): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'catenary-sites-'))
+  const named = (prefix: string, text: string) => [...text].map((site, i) => [`${prefix}${i + 1}`, site])
+  const homes = Object.fromEntries([...named('n', servers), ...named('coordinator-', coordinators)])
+  const sites = new DistantSites({ homes, placement, directory })
+  const shape = { servers: servers.length, sessionTimeoutMs: 4000, site: sites.hostOf }
+  const cluster = await layOutCluster({ directory, entry: builtEntry(), ...shape })
+  const operator = new Operator(cluster)
+  const clients: Client[] = []
+  const clientIn = async (site: string) => {
+    const client = await connect({ servers: cluster.clientServers, site, timeoutMs: 30_000 })
+    clients.push(client)
+    return client
+  }
+  const written: string[] = []
+  try {
+    await sites.open(cluster, ROUND_TRIP_MS)
+    for (const process of cluster.processes) process.start()
+    await cluster.untilWhole()
+    const client = await clientIn('a')
+    await tell({
+      cluster,
+      clientIn,
+      async follow(text) {
+        for (const command of commandsBelow(text)) await operator.type(command)
+      },
+      async lose(site) {
+        await Promise.all(sites.processesIn(site).map((name) => cluster.process(name).kill()))
+        return sites.processesIn(site)
+      },
+      async becomes(order) {
+        const isThere = async () => (await membersOf(cluster)).map(sites.siteOf).join('') === order
+        await until(`the chain is ${order}`, async () => (await isThere()) && cluster.isWhole(order.length))
+        const key = `${written.length}: ${order}`
+        await client.put(key, key)
+        written.push(key)
+        for (const one of written) expect((await client.get(one))?.text()).toBe(one)
+      },
+    })
+    checkLogs(cluster)
+  } catch (error) {
+    throw new Error(`the logs are in ${cluster.logDirectory}`, { cause: error })
+  } finally {
+    await Promise.all([...clients.map((client) => client.close()), operator.close(), cluster.kill()])
+    sites.close()
+  }
+  rmSync(directory, { recursive: true })
+}
+
+/** Repeats a step, and returns the least and the median time of the call that it measures, in round trips. */
+async function roundTrips(call: () => Promise<unknown>, before = async () => {}) {
+  const times: number[] = []
+  for (let i = 0; i < 21; i++) {
+    await before()
+    const beganMs = performance.now()
+    await call()
+    times.push((performance.now() - beganMs) / ROUND_TRIP_MS)
+  }
+  times.sort((a, b) => a - b)
+  return { least: times[0] ?? Number.NaN, median: times[10] ?? Number.NaN }
+}
+
+async function measure({ clientIn }: Story): Promise<void> {
+  const [near, far] = [await clientIn('a'), await clientIn('b')]
+  let writing: Promise<unknown> = Promise.resolve()
+  const beginWrite = async () => {
+    await writing
+    writing = near.put('key', 'value')
+    await sleep(10)
+  }
+  const costs = {
+    write: await roundTrips(() => near.put('key', 'value')),
+    'clean read in a': await roundTrips(() => near.get('key')),
+    'clean read in b': await roundTrips(() => far.get('key')),
+    'dirty read in a': await roundTrips(() => near.get('key'), beginWrite),
+  }
+  await writing
+  const texts = Object.entries(costs).map(([what, { median }]) => `${what} ${median.toFixed(2)}`)
+  console.log(`median round trips of ${ROUND_TRIP_MS} ms: ${texts.join(', ')}`)
+  // A busy machine makes every call slower. So check only that the quickest one saves a whole round trip.
+  expect(costs.write.least).toBeGreaterThan(0.9)
+  expect(costs.write.least).toBeLessThan(2)
+  expect(costs['dirty read in a'].least).toBeLessThan(1.5)
+  expect(Math.max(costs['clean read in a'].least, costs['clean read in b'].least)).toBeLessThan(0.5)
+}
+
+const TWO_SITES = { servers: 'aabb', coordinators: 'aab', placement: 'a:2,b:1' }
+
+test(
+  'two sites: the costs, a restart of the head, and a move to the other site',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withSites(TWO_SITES, async (story) => {
+      const { cluster, becomes, follow } = story
+      await becomes('aab')
+      await measure(story)
+      const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
+      const refused = await catenary(['scale', '--replicas', '4', ...ensemble])
+      expect(refused.stderr).toContain('the placement a:2,b:1 is for 3 members in every chain, not for 4')
+      await cluster.process('n1').stop()
+      await becomes('abb')
+      cluster.process('n1').start()
+      await becomes('aab')
+      expect(await catenary(['chain', 'move-head', 'c0', '--to', 'n2', ...ensemble])).toMatchObject({
+        status: 0,
+      })
+      expect((await membersOf(cluster)).slice(0, 2)).toEqual(['n2', 'n1'])
+      await follow('**Move the heads to another site**')
+      await becomes('bba')
+    }),
+)
+
+test('two sites: each is lost, and returns', { timeout: 2 * STORY_TIMEOUT_MS }, () =>
+  withSites(TWO_SITES, async ({ cluster, becomes, follow, lose }) => {
+    await becomes('aab')
+    await lose('b')
+    await becomes('aa')
+    const places = [
+      '--servers',
+      cluster.clientServers.join(','),
+      '--coordinator',
+      cluster.address('coordinator-1'),
+    ]
+    await until('health names the site', async () =>
+      (await catenary(['health', ...places])).stdout.includes('c0 has 0 of 1 members in site b'),
+    )
+    await follow('### A site without the majority is lost')
+    cluster.process('n4').start()
+    await becomes('aab')
+
+    await lose('a')
+    await follow('### The site with the majority is lost')
+    await becomes('bb')
+    await follow('**When site a is back,**')
+    await becomes('aab')
+  }),
+)
+
+test(
+  'three sites: each is lost and returns, and no operator is needed',
+  { timeout: 2 * STORY_TIMEOUT_MS },
+  () =>
+    withSites({ servers: 'abc', coordinators: 'abc', placement: 'a:1,b:1,c:1' }, async (story) => {
+      const { cluster, becomes, lose } = story
+      await becomes('abc')
+      // Only the first site has a fixed position. The others stay in the order in which they have joined.
+      for (const [site, without, after] of [
+        ['a', 'bc', 'abc'],
+        ['b', 'ac', 'acb'],
+        ['c', 'ab', 'abc'],
+      ] as const) {
+        const lost = await lose(site)
+        await becomes(without)
+        for (const name of lost) cluster.process(name).start()
+        await becomes(after)
+      }
+    }),
+)
