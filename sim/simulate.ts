@@ -139,7 +139,9 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
   }
 }
 
-/** Share of the runs in which the servers are in several sites, unless the caller has specified the cluster. */
+/**
+ * Share of the runs in which the servers are in several sites, unless the caller has specified the cluster.
+ */
 const SITES_SHARE = 0.15
 
 function withSites(rng: Rng, shape: ClusterShape, options: SimulationOptions): ClusterShape {

@@ -4,7 +4,8 @@ import { flag, text, textOr } from '../option-kinds.ts'
 
 export const demoCommand = command({
   command: 'demo',
-  describe: 'Start a cluster on this machine, load real data, kill every part of it, and count what was lost',
+  describe:
+    'Start a cluster on this machine, load real data, kill or slow its parts, and count what was lost',
   options: {
     data: text('Keep the data in this directory. Default: a temporary one, removed at the end'),
     exit: flag('Exit at the end; the status says whether anything was lost'),

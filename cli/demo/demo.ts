@@ -1,4 +1,8 @@
-/** The demo: it runs a whole cluster, kills its processes, lets it grow, and reports what that cost. */
+/**
+ * The demo: it runs a whole cluster, kills its processes, slows one down, lets it grow, and reports what that
+ * cost.
+ */
+
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,7 +18,8 @@ import { FAULTS, type FaultReport, suffer } from './faults.ts'
 import { grow } from './grow.ts'
 import { Load } from './load.ts'
 import { openDemoPage } from './page.ts'
-import { faultTable, growthTable, nextSteps, verdictText } from './report.ts'
+import { faultTable, growthTable, nextSteps, periodTable, verdictText } from './report.ts'
+import { slowDown } from './slow-member.ts'
 import { type Verdict, verify } from './verify.ts'
 
 interface DemoOptions {
@@ -104,12 +109,14 @@ async function story(cluster: LocalCluster, options: DemoOptions): Promise<numbe
     load.start(PAIRS_PER_CLIENT)
     const reports: FaultReport[] = []
     for (const fault of FAULTS) reports.push(await suffer(cluster, load, fault, say))
+    const slowness = await slowDown(cluster, load, say)
     const growth = await grow(cluster, load, say)
     await load.stop()
     const [client] = clients
     if (client === undefined) return 1
     const verdict = await verify(client, load)
-    console.log(`\n${faultTable(reports)}\n\n${growthTable(growth)}\n\n${verdictText(verdict)}`)
+    const tables = [faultTable(reports), periodTable('a slow member', slowness), growthTable(growth)]
+    console.log(`\n${tables.join('\n\n')}\n\n${verdictText(verdict)}`)
     return isClean(verdict) ? 0 : 1
   } finally {
     await Promise.all(clients.map((client) => client.close()))

@@ -30,10 +30,9 @@ const memberAt = (position: (count: number) => number) => async (cluster: LocalC
 }
 
 export const FAULTS: readonly Fault[] = [
-  { what: 'tail', readShare: READ_MOSTLY, downMs: 4000, victims: memberAt((count) => count - 1) },
-  { what: 'middle', readShare: MIXED, downMs: 4000, victims: memberAt(() => 1) },
-  { what: 'head', readShare: READ_MOSTLY, downMs: 4000, victims: memberAt(() => 0) },
-  { what: 'head', readShare: MIXED, downMs: 4000, victims: memberAt(() => 0) },
+  { what: 'tail', readShare: READ_MOSTLY, downMs: 2000, victims: memberAt((count) => count - 1) },
+  { what: 'middle', readShare: MIXED, downMs: 2000, victims: memberAt(() => 1) },
+  { what: 'head', readShare: READ_MOSTLY, downMs: 2000, victims: memberAt(() => 0) },
   {
     what: 'Raft leader',
     readShare: READ_MOSTLY,

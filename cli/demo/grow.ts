@@ -2,13 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
-import type { Load, Stretch } from './load.ts'
-
-export interface GrowthReport {
-  readonly what: string
-  readonly tookMs: number
-  readonly cost: Stretch
-}
+import type { Load, Period } from './load.ts'
 
 const CALM_MS = 2000
 
@@ -20,15 +14,11 @@ export async function grow(
   cluster: LocalCluster,
   load: Load,
   say: (text: string) => void,
-): Promise<GrowthReport[]> {
+): Promise<Period[]> {
   const operator = new LocalOperator(cluster)
-  const reports: GrowthReport[] = []
-  const period = async (what: string, fault: () => Promise<void> = () => sleep(CALM_MS)) => {
-    const begunMs = performance.now()
-    load.cut()
-    await fault()
-    reports.push({ what, tookMs: performance.now() - begunMs, cost: load.cut() })
-  }
+  const reports: Period[] = []
+  const period = async (what: string, during: () => Promise<void> = () => sleep(CALM_MS)) =>
+    reports.push(await load.measure(what, during))
   try {
     load.isPaced = false
     for (const server of cluster.servers) if (!server.isRunning) server.start()

@@ -16,6 +16,13 @@ export interface Stretch {
   slowestWriteMs: number
 }
 
+/** A named part of the demo, and what the clients measured in it. */
+export interface Period {
+  readonly what: string
+  readonly tookMs: number
+  readonly cost: Stretch
+}
+
 /**
  * Counts the increments that were sent to one counter key. Its final value must be at least `acknowledged`,
  * and at most `acknowledged + unknown`, where `unknown` counts increments with an unknown outcome.
@@ -90,6 +97,14 @@ export class Load {
     this.#lastReadAt = now
     this.#lastWriteAt = now
     return ended
+  }
+
+  /** Measures a period that lasts until `during` has ended. */
+  async measure(what: string, during: () => Promise<void>): Promise<Period> {
+    const begunMs = performance.now()
+    this.cut()
+    await during()
+    return { what, tookMs: performance.now() - begunMs, cost: this.cut() }
   }
 
   async #work(act: () => Promise<void>, kind: 'read' | 'write'): Promise<void> {

@@ -4,7 +4,7 @@ import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
 import { msText, table } from '../output.ts'
 import type { FaultReport } from './faults.ts'
-import type { GrowthReport } from './grow.ts'
+import type { Period } from './load.ts'
 import type { Verdict } from './verify.ts'
 
 export function faultTable(reports: readonly FaultReport[]): string {
@@ -27,9 +27,12 @@ export function faultTable(reports: readonly FaultReport[]): string {
   return `${table(head, rows, (column) => column > 1)}\n  stalled: the longest time in which not one read (write) of any client was answered`
 }
 
-export function growthTable(reports: readonly GrowthReport[]): string {
-  const head = ['growing', 'for', 'reads/s', 'writes/s', 'errors', 'slowest read', 'slowest write']
-  const rows = reports.map(({ what, tookMs, cost }) => {
+export const growthTable = (periods: readonly Period[]): string =>
+  `${periodTable('growing', periods)}\n  All processes share this machine. Rates grow only where a new server brings processors of its own.`
+
+export function periodTable(title: string, periods: readonly Period[]): string {
+  const head = [title, 'for', 'reads/s', 'writes/s', 'errors', 'slowest read', 'slowest write']
+  const rows = periods.map(({ what, tookMs, cost }) => {
     const rates = [cost.reads, cost.writes].map((count) => Math.round((count * 1000) / tookMs))
     return [
       what,
@@ -40,7 +43,7 @@ export function growthTable(reports: readonly GrowthReport[]): string {
       msText(cost.slowestWriteMs),
     ]
   })
-  return `${table(head, rows, (column) => column > 0)}\n  All processes share this machine. Rates grow only where a new server brings processors of its own.`
+  return table(head, rows, (column) => column > 0)
 }
 
 export function verdictText(verdict: Verdict): string {

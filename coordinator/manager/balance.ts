@@ -72,8 +72,9 @@ type Better = (servers: readonly ServerId[]) => number[]
 
 /**
  * Lists the moves in which a spare server (one outside the chain) replaces a member. Such a move copies the
- * chain's data, so it is listed only if it fits the placement better, adds a failure zone, or spreads members or bytes more evenly. In
- * each zone only the least loaded spare is tried, because it is the best choice there.
+ * chain's data, so it is listed only if it fits the placement better, adds a failure zone, or spreads members
+ * or bytes more evenly. In each zone only the least loaded spare is tried, because it is the best choice
+ * there.
  */
 function replacements(
   view: ManagerView,

@@ -136,8 +136,8 @@ export function whereCrowded(view: ManagerView, config: ChainConfig): string | n
 
 /**
  * Builds the first configuration of chain number `index`. It has epoch 1, and all members serve at once,
- * because all are empty. Servers are chosen by the placement first, and then to spread zones, heads and tails, and members. Ties
- * are broken round-robin, so that different chains have different neighbours.
+ * because all are empty. Servers are chosen by the placement first, and then to spread zones, heads and
+ * tails, and members. Ties are broken round-robin, so that different chains have different neighbours.
  */
 export function firstConfig(view: ManagerView, load: Load, index: number): ChainConfig {
   const servers = eligibleServers(view)
@@ -176,8 +176,8 @@ export function firstConfig(view: ManagerView, load: Load, index: number): Chain
 }
 
 /**
- * Orders the members of a new chain so that those of one site are neighbours. So are those of one zone, unless
- * the chain's tail would then be on a server that is the tail of more chains.
+ * Orders the members of a new chain so that those of one site are neighbours. So are those of one zone,
+ * unless the chain's tail would then be on a server that is the tail of more chains.
  */
 function withNeighbours(chosen: readonly ServerRegistration[], load: Load): ServerRegistration[] {
   const bySite = groupedBy(chosen, ({ site }) => site)
@@ -215,9 +215,9 @@ export function strainOf(
 }
 
 /**
- * Returns the member that the chain needs least: without it, the others fit the placement, cover the most zones, and the load is
- * most even. On a tie the last member is chosen, so that the head stays. A member that an operator has
- * ordered to be the head is always kept.
+ * Returns the member that the chain needs least: without it, the others fit the placement, cover the most
+ * zones, and the load is most even. On a tie the last member is chosen, so that the head stays. A member that
+ * an operator has ordered to be the head is always kept.
  */
 export function leastNeeded(
   { view, load, config }: Pick<SpareSearch, 'view' | 'load' | 'config'>,
