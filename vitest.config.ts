@@ -46,6 +46,7 @@ const LONGER = [
     'explore/reduced',
     'paper/figures',
     'quorum/simulation',
+    'simulator/failures/table',
     'simulator/nemesis',
     'simulator/seeds-2',
     'simulator/stalled-moves',

@@ -8,7 +8,7 @@ import type { ReadyCounts } from './znode-client/ready-file.ts'
  * - `invariant`: an observer or an assertion in the code found a broken invariant.
  * - `rule`: an observer found that another rule of docs/ARCHITECTURE.md was broken.
  * - `history`: no order of the clients' operations explains their results.
- * - `stuck`: the cluster did not recover in time after all faults had ended.
+ * - `stuck`: a chain made no progress although it could, or the cluster did not recover after the faults.
  * - `bug`: an unexpected error was thrown.
  */
 export interface SimulationFailure {

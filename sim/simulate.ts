@@ -13,6 +13,7 @@ import { drawStorm } from './faults/storm.ts'
 import { checkStore, checkZnodes, finish, mustSoon } from './finish.ts'
 import { Rng } from './kernel/rng.ts'
 import { Trace, type TraceReader } from './kernel/trace.ts'
+import { demandProgress } from './progress.ts'
 import { drawProxies, REDIS_CLIENTS, RedisRun, withRedis } from './redis/redis-run.ts'
 import type { RedisResult, SimulationFailure, SimulationResult } from './result.ts'
 import { drawSites } from './sites.ts'
@@ -53,9 +54,10 @@ const MOVE_WITHIN_S = 20
 /**
  * Runs a cluster under faults, heals it, and checks the results (as FoundationDB does: Zhou et al. 2021, §4).
  * 1. Faults happen while clients work. An observer checks the invariants after each step of each process.
- * 2. All faults end. The cluster must fully recover, every client must get its answers, and every key must be
+ * 2. The faults that are active at the end last. Each chain that can go on must acknowledge a write.
+ * 3. All faults end. The cluster must fully recover, every client must get its answers, and every key must be
  *    readable.
- * 3. The checker examines the history that the clients recorded.
+ * 4. The checker examines the history that the clients recorded.
  *
  * A run is deterministic: the same options give the same trace on every machine.
  *
@@ -294,8 +296,8 @@ function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds
 type FaultsDone = Pick<SimulationResult, 'faultsDone' | 'faultsFromSeconds'>
 
 /**
- * Runs the two phases of a simulation: first the faults, and then the recovery. @returns the faults that
- * happened.
+ * Runs the phases of a simulation: the faults, the check of progress, and the recovery. @returns the faults
+ * that happened.
  */
 async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null): Promise<FaultsDone> {
   cluster.boot()
@@ -311,9 +313,15 @@ async function live(cluster: SimCluster, plan: FaultPlan, redis: RedisRun | null
   // A failure ends the run early.
   const lastedMs = cluster.failure === null ? plan.durationMs : (cluster.scheduler.nowUs - beganUs) / 1000
   const faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
+  for (const workload of cluster.workloads) workload.rest(REST_MS)
+  // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
+  const { treeStays, writesStay } = promisesOf(plan)
+  if (treeStays && writesStay && !hasFixedMembers(cluster.shape.replication)) {
+    nemesis.keepFaults()
+    await demandProgress(cluster)
+  }
   nemesis.heal()
   redis?.onHealed()
-  for (const workload of cluster.workloads) workload.rest(REST_MS)
   const isWell = () => nemesis.healed && cluster.isWhole && cluster.hasSitesInOrder && cluster.slotsRest
   // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
   // ordered.

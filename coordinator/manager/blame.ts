@@ -42,6 +42,7 @@ export function worstCharge(chain: ChainCase): Charge | null {
   }
   const replaceable = members.filter((member) => hasOther(carriers, member))
   const hung = replaceable.find((member) => isHung(view, member))
+  // Rule: hung-member-stays
   if (hung) return hungCharge(chain, hung)
   if (members.some((one) => members.some((other) => isCut(view, one, other))))
     return silenceCharge(chain, members, replaceable)

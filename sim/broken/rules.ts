@@ -1,6 +1,7 @@
 import { CHAIN_RULES } from './chain-rules.ts'
 import { DELEGATION_RULES } from './delegation-rules.ts'
 import { EXPIRY_RULES } from './expiry-rules.ts'
+import { HEALTH_RULES } from './health-rules.ts'
 import { ORDER_RULES } from './order-rules.ts'
 import { RAFT_RULES } from './raft-rules.ts'
 import { REDIS_RULES } from './redis-rules.ts'
@@ -17,6 +18,7 @@ export const BROKEN_RULES = {
   ...EXPIRY_RULES,
   ...REDIS_RULES,
   ...SUSPENSION_RULES,
+  ...HEALTH_RULES,
   ...RAFT_RULES,
   ...ZNODE_RULES,
 }

@@ -92,6 +92,17 @@ export class Nemesis {
     else this.#act(fault)
   }
 
+  /** Lets the faults that are active now last until `heal`, and begins no new one. */
+  keepFaults(): void {
+    this.#cluster.note('the faults last')
+    this.#cancelTimers()
+  }
+
+  #cancelTimers(): void {
+    for (const timer of this.#timers) timer.cancel()
+    this.#timers.clear()
+  }
+
   /** True once all repairs that `heal` has started are complete. */
   get healed(): boolean {
     return this.#healing && this.#rotten.size === 0 && this.#downUntilUs.size === 0
@@ -106,8 +117,7 @@ export class Nemesis {
     if (this.#healing) return
     this.#cluster.note('heal')
     this.#healing = true
-    for (const timer of this.#timers) timer.cancel()
-    this.#timers.clear()
+    this.#cancelTimers()
     this.#links.end()
     this.#cluster.harshRaft(null)
     this.#cluster.giveAddressesAway(false)
