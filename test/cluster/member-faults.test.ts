@@ -2,12 +2,14 @@
  * One member of a chain dies, is slow, hangs or is cut off, on real processes with default settings and under
  * load. The right member must leave, and no other. The times depend on the machine, so they are only printed.
  */
+
 import { spawn } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
 import { mdTable } from '../../compare/report/markdown.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { SILENCE_MS } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { chainFromJson, chainPath } from '../../runtime/cluster-znodes.ts'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
@@ -177,7 +179,12 @@ describe('one member', () => {
     const { length = 3, positions = ['head', 'middle', 'tail'] } = row
     test.each(positions)(`${row.name}: %s`, async (position) => {
       const faults = new MemberFaults()
-      const shape = { servers: length + 1, replication: length, sessionTimeoutMs: SESSION_TIMEOUT_MS }
+      const shape = {
+        servers: length + 1,
+        replication: length,
+        sessionTimeoutMs: SESSION_TIMEOUT_MS,
+        silenceMs: SILENCE_MS,
+      }
       await withCluster({ ...shape, env: faults.env }, async (test) => {
         table.push([`${row.name}: ${position}`, ...(await runRow(row, position, test, faults))])
       }).finally(() => faults.close())
@@ -186,7 +193,7 @@ describe('one member', () => {
 })
 
 test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
-  withCluster({ servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {
+  withCluster({ servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: SILENCE_MS }, async (test) => {
     const seen = followChain(test)
     const load = await ClusterLoad.start(test)
     await until('the chain is known', () => seen.length > 0)
