@@ -137,6 +137,7 @@ function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentPage
   const flightMs = nowMs - page.sentAt
   const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
   let periodMs = flightMs / limits.copyShare
+  let requests = requestsOf(replica) - page.requests
   snapshot.busyPagesMax = 1
   if (distanceMs >= FAR_MS) {
     // The time that this page has waited behind the previous one is the previous page's work.
@@ -144,8 +145,10 @@ function pauseAfter(replica: Replica, snapshot: OutgoingSnapshot, page: SentPage
     snapshot.workMs = snapshot.workMs === 0 ? workMs : snapshot.workMs * 0.75 + workMs * 0.25
     periodMs = snapshot.workMs / limits.copyShare
     snapshot.busyPagesMax = Math.ceil(distanceMs / periodMs)
+    // Only the requests that arrive during the work are delayed by it.
+    requests *= Math.min(1, snapshot.workMs / flightMs)
   }
-  snapshot.isBusy = requestsOf(replica) !== page.requests
+  snapshot.isBusy = requests >= 1
   snapshot.confirmedAt = nowMs
   const nextAt = page.sentAt + periodMs * snapshot.busyPagesMax
   snapshot.pausedUntil = asMillis(Math.min(nextAt, nowMs + PAUSE_MS_MAX))

@@ -25,7 +25,7 @@ export interface OutgoingSnapshot {
    * broken link.
    */
   unconfirmed: SentPage[]
-  /** Whether clients used this replica while the last confirmed page was in flight. */
+  /** Whether clients used this replica during the work on the last confirmed page. */
   isBusy: boolean
   /** When the last page was confirmed. */
   confirmedAt: Millis
