@@ -139,7 +139,7 @@ export const CHAIN_RULES = {
   },
   'acks-answer-without-lease': {
     rule: 'acks answer a waiting read only if it arrived under a lease',
-    mutant: { change: 'remove', noticed: { seed: 1 } },
+    mutant: { change: 'remove', noticed: { seed: 5 } },
   },
   'acks-answer-too-early': {
     rule: 'acks answer a waiting read only once the newest version of each of its keys has committed',

@@ -79,6 +79,7 @@ export class ReplicaObserver {
       if (server.wasSuspended) this.#checkWoken(server, replica)
     }
     checkQuery(replica)
+    checkMet(replica)
     if (replica.downstream !== seen.downstream) {
       seen.downstream = replica.downstream
       seen.heldAtLink = Math.min(seen.last, replica.log.last)
@@ -257,6 +258,25 @@ function checkQuery({ query, chain, self }: Replica): void {
     SHARE_THE_NEXT,
     `${chain}: a read that arrived at ${arrivedMs} ms joined a version query sent at ${sentMs} ms, by the clock of ${self}`,
   )
+}
+
+/**
+ * Checks that the newest read which acks may answer waits for every version of its keys that was here before
+ * it. The tail may have committed such a version, and shown it to a client, before the read began.
+ */
+function checkMet({ waitingReads, query, log, chain, self }: Replica): void {
+  const read = waitingReads.at(-1) ?? query?.reads.at(-1)
+  if (read?.met === undefined || read.command.type === 'scan') return
+  const { met, since } = read
+  for (const key of read.command.keys) {
+    const missed = log.dirtyVersions(key)?.find(({ seq, receivedAt }) => receivedAt < since && seq > met)
+    must(
+      'ReadUnderLease',
+      missed === undefined,
+      self,
+      () => `${chain}: a read of ${key} has met entry ${missed?.seq}, and waits only for ${met}`,
+    )
+  }
 }
 
 /** Everything that a message can change. */
