@@ -47,6 +47,7 @@ const LONGER = [
     'paper/figures',
     'quorum/simulation',
     'simulator/failures/table',
+    'simulator/failures/far-and-frozen',
     'simulator/nemesis',
     'simulator/seeds-2',
     'simulator/stalled-moves',
