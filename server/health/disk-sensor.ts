@@ -6,7 +6,7 @@ import { HEALTH_LIMITS as LIMITS } from './limits.ts'
 import { RecentSamples } from './recent-samples.ts'
 
 export interface DiskTick {
-  /** The interval of the ticks. */
+  /** The time since the last tick, without a long pause of the process. */
   readonly stepMs: number
   /** Whether the server is in no chain. */
   readonly isSpare: boolean

@@ -35,6 +35,7 @@ export class HealthMonitor {
   #isSpare = false
   /** The time from which the next tick is so late that the process must have been paused. */
   #tickLateAtMs = Number.POSITIVE_INFINITY
+  #tickAtMs = Number.NEGATIVE_INFINITY
   #pauseEndedMs = Number.NEGATIVE_INFINITY
   #published: HealthReport | null = null
   #publishedAtMs = 0
@@ -84,7 +85,9 @@ export class HealthMonitor {
       link.receivedBytes = receivedBytes
       if (link.sensor.onTick({ stepMs, silenceMs, sharesChain: link.sharesChain })) this.#probe(server, link)
     }
-    this.#watchDisk(stepMs)
+    // On a crowded machine the ticks come late, and a hung disk must not be found late for that.
+    this.#watchDisk(Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, LIMITS.diskStepMsMax)))
+    this.#tickAtMs = nowMs
     this.#watchLoop()
     this.#publish()
   }

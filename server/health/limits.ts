@@ -22,6 +22,10 @@ export const HEALTH_LIMITS = {
    * The disk counts as hung if a sync has run for this long, or for four times of silence if that is more.
    */
   hungMs: 2000,
+  /**
+   * One tick adds at most this much to the age of a running sync, because the process may have been paused.
+   */
+  diskStepMsMax: 500,
   /** A disk whose syncs take this long is probed until it is quick again. */
   slowSyncMs: 40,
   /** The interval of probe syncs while the disk is in doubt. */
