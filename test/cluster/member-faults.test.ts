@@ -117,16 +117,25 @@ function followChain(test: TestCluster): { readonly atMs: number; readonly confi
 const stays = ({ members }: ChainConfig, name: string) =>
   members.some(({ server, serving, leaving }) => server === name && serving && !leaving)
 
+interface Moments {
+  readonly faultMs: number
+  readonly droppedMs: number
+  readonly endMs: number
+}
+
 /** Returns the printed figures of a row, from the times at which writes were acknowledged. */
-function figuresOf(writtenAtMs: readonly number[], faultMs: number, endMs: number): string[] {
+function figuresOf(writtenAtMs: readonly number[], moments: Moments): string[] {
+  const { faultMs, droppedMs, endMs } = moments
   const rate = (fromMs: number, toMs: number) =>
     writtenAtMs.filter((atMs) => atMs > fromMs && atMs <= toMs).length / (toMs - fromMs)
   const usual = rate(faultMs - WINDOW_MS, faultMs)
   const times = [faultMs, ...writtenAtMs.filter((atMs) => atMs > faultMs && atMs < endMs), endMs]
   const withoutWriteMs = times.reduce((most, atMs, i) => Math.max(most, atMs - (times[i - 1] ?? atMs)), 0)
-  let quickMs = faultMs + WINDOW_MS
+  // A fault needs a moment to take hold, so the first second after it may still have many writes.
+  let quickMs = Math.max(faultMs + WINDOW_MS, droppedMs)
   while (quickMs < endMs && rate(quickMs - WINDOW_MS, quickMs) < 0.6 * usual) quickMs += 50
   return [
+    ms(droppedMs - faultMs),
     ms(withoutWriteMs),
     quickMs < endMs ? ms(quickMs - faultMs) : 'not seen',
     `${Math.round((100 * rate(faultMs + FIFTH_SECOND_MS, endMs)) / usual)} %`,
@@ -153,7 +162,8 @@ async function runRow(row: Row, position: Position, test: TestCluster, faults: M
     await until(`${spare} serves`, () => since().some(({ config }) => stays(config, spare)), PATIENCE_MS)
     await load.progress()
     await sleep(Math.max(WINDOW_MS, faultMs + FIFTH_SECOND_MS + 2 * WINDOW_MS - performance.now()))
-    const figures = figuresOf(load.writtenAtMs, faultMs, performance.now())
+    const droppedMs = dropped()?.atMs ?? Number.NaN
+    const figures = figuresOf(load.writtenAtMs, { faultMs, droppedMs, endMs: performance.now() })
     await row.check?.(scene)
     // The victim comes back while the load runs. It must not answer reads from its old data.
     faults.heal()
@@ -162,7 +172,7 @@ async function runRow(row: Row, position: Position, test: TestCluster, faults: M
     expect(left, 'the members that left').toEqual([victim])
     await cluster.untilWhole()
     await load.verify()
-    return [ms((dropped()?.atMs ?? Number.NaN) - faultMs), ...figures, `${load.errors.length}`]
+    return [...figures, `${load.errors.length}`]
   } finally {
     await load.stop()
   }
