@@ -19,6 +19,8 @@ export interface ClusterShape {
   readonly durability: Durability
   readonly replication: Replication
   readonly sessionTimeoutMs: number
+  /** If set, servers keep a lease of this length also without readers. Absent: as in production. */
+  readonly steadyLeaseMs?: number
   /** Range of a client's pause between an answer and its next request. */
   readonly thinkMs: readonly [number, number]
   /**

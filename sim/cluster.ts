@@ -266,6 +266,7 @@ export class SimCluster extends World {
       diskModel: this.diskModel,
       coordinators: this.coordinatorNames,
       sessionTimeoutMs,
+      steadyLeaseMs: this.shape.steadyLeaseMs,
       durability,
       codec,
       ...(this.shape.sites && { site: siteOf(this.shape.sites, process.name) }),

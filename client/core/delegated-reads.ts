@@ -59,15 +59,15 @@ export function cachedAnswer(
   const { cache } = state
   const read = cache?.find(key, nowMs) ?? null
   if (cache === null || read === null) return null
-  if (read.time.untilMs - nowMs < REFRESH_BELOW_MS) refresh(state, key, read.time, nowMs, out)
+  if (read.time.untilMs - nowMs < read.time.lengthMs * REFRESH_BELOW) refresh(state, key, read.time, nowMs, out)
   return cache.copyOf(read.result)
 }
 
 /**
- * A cache hit renews the key's delegation (the lease to cache it) if the delegation has less than this time
- * left. A delegation without cache hits is not renewed, and expires.
+ * A cache hit renews the key's delegation (the lease to cache it) if the delegation has less than this share
+ * of its length left. A delegation without cache hits is not renewed, and expires.
  */
-const REFRESH_BELOW_MS = 600
+const REFRESH_BELOW = 0.6
 const REFRESH_AGAIN_MS = 200
 
 /**
@@ -148,9 +148,10 @@ function prolong(
   const hasAllRecalls = known?.recalls === recalls
   if (known !== undefined && known.untilMs > nowMs && hasAllRecalls) {
     known.untilMs = Math.max(known.untilMs, untilMs)
+    known.lengthMs = ms
     return known
   }
-  const time = { server, chain, untilMs, recalls, refresh: null }
+  const time = { server, chain, untilMs, lengthMs: ms, recalls, refresh: null }
   delegations.set(nameOf(server, chain), time)
   return time
 }

@@ -20,6 +20,8 @@ export interface DelegationTime {
   readonly server: string
   readonly chain: ChainId
   untilMs: number
+  /** The length of the newest delegation, which the replica's operator bounds. */
+  lengthMs: number
   /**
    * How many `recall` messages ("stop caching this key") we have received from the replica. If the replica
    * reports another count, a recall was lost.

@@ -169,10 +169,13 @@ export class TreeMirror {
     const znode = await this.#read(fencePath(server))
     if (znode === null) return null
     const { isRaised } = this.#saidBy(znode, fenceFromJson)
-    // Rule: lease-read-before-fence
-    const lease = isRaised ? await this.#read(leasePath(server), 'also when missing') : null
-    const leaseMs = lease === null ? LEASE_MS_MAX : this.#saidBy(lease, statedMsFromJson)
-    return { isRaised, version: znode.stat.version, leaseMs }
+    return { isRaised, version: znode.stat.version, leaseMs: isRaised ? await this.#readLease(server) : LEASE_MS_MAX }
+  }
+
+  // Rule: lease-read-before-fence
+  async #readLease(server: ServerId): Promise<number> {
+    const znode = await this.#read(leasePath(server), 'also when missing')
+    return znode === null ? LEASE_MS_MAX : this.#saidBy(znode, statedMsFromJson)
   }
 
   async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {

@@ -88,6 +88,7 @@ function endsItsWork(chain: ChainCase, member: Member): boolean {
   const isOnPurpose = isDraining(view, member.server) || state.releases.get(config.chain) === member.server
   const said = stateOf(chain, member)
   if (!isOnPurpose || !isLive(view, member) || said === 'left' || said === 'failed') return false
+  // Rule: leaver-not-awaited
   return leavingForMs(chain, member) < state.limits.leaveMs
 }
 

@@ -61,7 +61,9 @@ export function throughFences(
     ready.push(fenced.length === 0 ? proposal : { ...proposal, fenced })
   }
   for (const proposal of ready) checkFenced(view, proposal)
-  const fences = [...new Set([...wanted, ...view.fences.keys()])]
+  // Rule: fence-never-lifted
+  const found = view.fences.keys()
+  const fences = [...new Set([...wanted, ...found])]
     .filter((server) => wanted.has(server) !== (view.fences.get(server)?.isRaised ?? false))
     .map((server): FenceWrite => ({ server, isRaised: wanted.has(server), version: versionOf(view, server) }))
   const ends = [...wanted].map((server) => leaseEndOf(view, state, server))

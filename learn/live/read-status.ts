@@ -40,7 +40,7 @@ export function readStatus(json: string, address: string): ServerAnswer | Coordi
 }
 
 export function serverAnswer(status: DataServerStatus, address: string): ServerAnswer {
-  const { incarnation, leaseMs, storage, pendingRequests, residentBytes, address: own } = status
+  const { incarnation, hearsCoordinators, leaseMs, storage, pendingRequests, residentBytes, address: own } = status
   return {
     type: 'server',
     server: {
@@ -49,6 +49,7 @@ export function serverAnswer(status: DataServerStatus, address: string): ServerA
       answers: true,
       error: null,
       incarnation,
+      hearsCoordinators,
       leaseMs,
       storage,
       pendingRequests,

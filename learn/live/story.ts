@@ -59,9 +59,9 @@ function serverChanges(old: LiveServer | undefined, now: LiveServer): Line[] {
   if (now.incarnation > old.incarnation && old.incarnation > 0)
     lines.push(plain(`${now.name} begins a new incarnation`))
   if (!old.answers) return lines
-  if (old.leaseMs > 0 && now.leaseMs <= 0)
-    lines.push(bad(`${now.name} has no lease now: its strong reads travel down the chain, or wait`))
-  if (old.leaseMs <= 0 && now.leaseMs > 0) lines.push(good(`${now.name} has a lease`))
+  if (old.hearsCoordinators && !now.hearsCoordinators)
+    lines.push(bad(`${now.name} has lost the coordinators: its strong reads travel down the chain, or wait`))
+  if (!old.hearsCoordinators && now.hearsCoordinators) lines.push(good(`${now.name} reaches the coordinators`))
   if (old.storage === 'ok' && now.storage !== 'ok')
     lines.push(bad(`the disk of ${now.name} failed: ${now.storage}`))
   return lines
@@ -111,15 +111,10 @@ function chainChanges(old: LiveChain | undefined, now: LiveChain, servers: reado
     ({ server, serving }) =>
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
-  // Find out whether a removed member left the chain on purpose or because its session expired. We cannot
-  // rely on its `leaving` flag, because the flag can be set and cleared between two polls. But if the member
-  // still has a lease, its session cannot have expired.
-  const hasLease = (server: string) =>
-    servers.some(({ name, leaseMs, isLate }) => name === server && leaseMs > 0 && !isLate)
+  // Every member is marked as leaving before it is dropped. Only one that still answers has left by itself.
+  const isThere = (server: string) => servers.some(({ name, answers, isLate }) => name === server && answers && !isLate)
   const causes = [
-    ...gone.map(
-      ({ server, leaving }) => `${server}${leaving || hasLease(server) ? ' has left' : '’s session ended'}`,
-    ),
+    ...gone.map(({ server }) => `${server} ${isThere(server) ? 'has left' : 'was dropped'}`),
     ...(now.joining !== null && now.joining !== old.joining ? [`${now.joining} begins to join`] : []),
     ...came.map(
       ({ server, serving }) => `${server} ${serving ? 'has joined' : 'is a member, not serving yet'}`,

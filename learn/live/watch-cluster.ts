@@ -289,6 +289,7 @@ const silentServer = (
   ...server,
   answers: false,
   error: error ?? 'no answer',
+  hearsCoordinators: false,
   leaseMs: 0,
   replicas: [],
 })

@@ -29,6 +29,8 @@ interface LeaseOptions {
   readonly client: CoordinatorClient
   readonly server: MembershipServer
   readonly incarnation: Incarnation
+  /** See `MembershipOptions.steadyLeaseMs`. */
+  readonly steadyMs: number | undefined
   readonly timers: ControlPorts['timers']
   /** Reads the configurations of all chains. Resolves when the server's replicas have taken them. */
   readonly takeConfigurations: () => Promise<void>
@@ -138,9 +140,10 @@ export class Lease {
     if (fence === null) return this.#readFence()
     const nowMs = this.#server.clock.nowMs()
     const hasReaders = nowMs - this.#readAtMs < READERS_MS || this.#server.isDelegating === true
+    const isWanted = hasReaders || this.#options.steadyMs !== undefined
     // Rule: renewal-while-fenced
     const isFenced = fence.isRaised
-    if (isFenced || !hasReaders) return this.#return(fence.version)
+    if (isFenced || !isWanted) return this.#return(fence.version)
     return nowMs >= this.#renewAtMs ? this.#renew(fence.version) : this.#sleep(this.#renewAtMs - nowMs)
   }
 
@@ -196,30 +199,29 @@ export class Lease {
   get #lengthMs(): number {
     const sorted = [...this.#roundTripsMs].sort((a, b) => a - b)
     const usualMs = sorted[(sorted.length - 1) >> 1] ?? 0
-    return Math.min(Math.max(LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)), FAR_LEASE_MS_MAX)
+    return Math.min(Math.max(this.#options.steadyMs ?? LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)), FAR_LEASE_MS_MAX)
   }
 
   async #renew(fenceVersion: number): Promise<void> {
     const { clock, delegationMs } = this.#server
-    const startMs = clock.nowMs()
+    // Rule: lease-from-the-reply
+    const sentAtMs = clock.nowMs()
     const lengthMs = this.#lengthMs
-    const isCaching = startMs - this.#cachedAtMs < READERS_MS
+    const isCaching = sentAtMs - this.#cachedAtMs < READERS_MS
     const wantedMs = Math.min(lengthMs + (isCaching ? delegationMs : 0), LEASE_MS_MAX)
     // Rule: earlier-lease-uncovered
-    const statedMs = Math.max(wantedMs, Math.ceil(this.#askedUntilMs - startMs))
-    this.#askedUntilMs = Math.max(this.#askedUntilMs, startMs + wantedMs)
-    this.#renewAtMs = startMs + lengthMs / 2
+    const earlierMs = Math.ceil(this.#askedUntilMs - sentAtMs)
+    this.#askedUntilMs = Math.max(this.#askedUntilMs, sentAtMs + wantedMs)
+    this.#renewAtMs = sentAtMs + lengthMs / 2
     this.#isReturned = false
     // Rule: renewal-ignores-fence
     const checks = [this.#fenceCheck(fenceVersion)]
-    await this.#state(statedMs, checks)
+    await this.#state(Math.max(wantedMs, earlierMs), checks)
     if (this.#isOver || this.#server.storageError !== null) return
-    if (this.#roundTripsMs.push(clock.nowMs() - startMs) > SAMPLES) this.#roundTripsMs.shift()
-    // Rule: lease-from-the-reply
-    const sentAtMs = startMs
+    if (this.#roundTripsMs.push(clock.nowMs() - sentAtMs) > SAMPLES) this.#roundTripsMs.shift()
     // Rule: no-drift-margin
     const usedShare = 1 - DRIFT_BOUND
-    this.#server.renewLease(sentAtMs + wantedMs * usedShare, startMs)
+    this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)
   }
 
   /** Stops the local reads, recalls the delegations, and then states that nothing rests on the lease. */

@@ -68,6 +68,11 @@ export interface MembershipOptions {
    * options.
    */
   readonly sessionTimeoutMs: number | null
+  /**
+   * If set, the server always keeps a lease of this length, also without readers. The teaching page does
+   * that, because it runs in slow motion and shows single reads.
+   */
+  readonly steadyLeaseMs?: number | undefined
   /** The server's own fields of its registration. They are read again from time to time. */
   readonly registration: Omit<
     ServerRegistration,

@@ -284,6 +284,7 @@ export class Membership {
       client: incarnation.client,
       server: this.#server,
       incarnation: incarnation.number,
+      steadyMs: this.#options.steadyLeaseMs,
       timers: this.#ports.timers,
       takeConfigurations: () => this.#takeConfigurations(incarnation),
       onRefused: (error) => this.#onRefused(incarnation, error),

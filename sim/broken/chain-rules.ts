@@ -36,17 +36,13 @@ export const CHAIN_RULES = {
     rule: 'a replica that asked the tail looks at its lease again when the answer comes',
     mutant: { change: () => true, noticed: { seed: 5 } },
   },
-  'lease-from-the-reply': {
-    rule: 'a lease counts from the moment when its renewal was sent, not from the reply',
-    mutant: { change: readingTheClockLate, noticed: { seed: 1 } },
-  },
   'session-before-lease': {
-    rule: 'a session ends only after the lease that rests on it',
+    rule: 'a member whose session has ended is dropped only after its lease',
     endsSessionsEarly: true,
   },
   'new-leader-keeps-no-clocks': {
     rule: 'a new leader of the coordinators gives every session its full time again',
-    mutant: { change: 'remove', noticed: { seed: 2 } },
+    mutant: { change: 'remove', noticed: { story: 'a new leader of the coordinators' } },
   },
   // Commit and durability (ARCHITECTURE §3.1).
   'own-durable-only': {
@@ -115,10 +111,6 @@ export const CHAIN_RULES = {
     rule: 'the manager never drops the last serving member',
     manager: { proposes: withoutTheDead },
     mutant: { change: 'remove', noticed: { seed: 8 } },
-  },
-  'dropped-before-it-left': {
-    rule: 'the manager drops a live member only after that member has stopped answering',
-    mutant: { change: () => true, noticed: { seed: 3 } },
   },
   'overtaken-head-serves': {
     rule: 'a head that becomes the tail while it has dirty entries takes no part',
@@ -219,14 +211,6 @@ function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolea
 function rotatingAtOnce(real: typeof moveHead, chain: ChainCase): Change | null {
   const change = real(chain)
   return change && { ...change, step: 'rotate', members: rotated(chain.config.members) }
-}
-
-/**
- * Returns a fake timestamp that reads the clock only when it is used in arithmetic. So a lease wrongly counts
- * from the arrival of the reply to its renewal, not from the moment when the renewal was sent.
- */
-function readingTheClockLate(now: () => number): object {
-  return { valueOf: now }
 }
 
 function resettingUpstreamDurable(real: () => unknown, replica: Replica): unknown {

@@ -17,7 +17,7 @@ export interface BrokenRule {
   readonly replica?: BrokenReplica
   readonly raft?: BrokenRaft
   readonly manager?: BrokenManager
-  /** If set, the coordinators wrongly expire a server's session while the server's lease is still valid. */
+  /** If set, a server whose session has ended is wrongly dropped while its lease is still valid. */
   readonly endsSessionsEarly?: true
   readonly mutant?: Mutation
 }
@@ -78,7 +78,7 @@ export interface Mutation {
    * marked statement. For example, `() => false` makes a condition always false.
    */
   readonly change: 'remove' | ((real: never, ...given: never[]) => unknown)
-  readonly noticed: BySimulation | ByExploration
+  readonly noticed: BySimulation | ByExploration | ByStory
 }
 
 export interface BySimulation {
@@ -103,4 +103,10 @@ export interface BySimulation {
 interface ByExploration {
   /** The command-line options of `catenary explore move` with which the search finds the bug. */
   readonly exploring: string
+}
+
+/** A mutant that a short, deterministic run detects: one of test/simulator/control/lease-stories.ts. */
+interface ByStory {
+  /** The beginning of the story's title. */
+  readonly story: string
 }

@@ -2,6 +2,7 @@ import { CHAIN_RULES } from './chain-rules.ts'
 import { DELEGATION_RULES } from './delegation-rules.ts'
 import { EXPIRY_RULES } from './expiry-rules.ts'
 import { HEALTH_RULES } from './health-rules.ts'
+import { LEASE_RULES } from './lease-rules.ts'
 import { ORDER_RULES } from './order-rules.ts'
 import { RAFT_RULES } from './raft-rules.ts'
 import { REDIS_RULES } from './redis-rules.ts'
@@ -12,6 +13,7 @@ import { ZNODE_RULES } from './znode-rules.ts'
 /** Every rule that can be disabled, by name. */
 export const BROKEN_RULES = {
   ...CHAIN_RULES,
+  ...LEASE_RULES,
   ...SLOT_RULES,
   ...ORDER_RULES,
   ...DELEGATION_RULES,

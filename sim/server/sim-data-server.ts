@@ -63,6 +63,8 @@ interface SimDataServerOptions {
   readonly site?: string
   /** The session timeout, or null to use the cluster's setting. */
   readonly sessionTimeoutMs: number | null
+  /** See `MembershipOptions.steadyLeaseMs`. */
+  readonly steadyLeaseMs?: number | undefined
   /**
    * When the server syncs its log. Default: `sync`, before each acknowledgement. With other values, a crash
    * that loses unsynced writes may lose committed entries.
@@ -324,6 +326,7 @@ export class SimDataServer {
       clusterId: this.clusterId,
       memory: this.#memory,
       sessionTimeoutMs,
+      steadyLeaseMs: this.#options.steadyLeaseMs,
       registration: {
         server: this.id,
         host: this.id,

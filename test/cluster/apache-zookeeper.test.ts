@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
@@ -16,7 +15,6 @@ import { RawClient } from '../coordinator-process/raw-client.ts'
 import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 import {
   memberAt,
-  ms,
   STORY_TIMEOUT_MS,
   type TestCluster,
   until,
@@ -132,51 +130,13 @@ async function shortestSessionMs(server: string): Promise<number> {
   return client.timeoutMs
 }
 
-/**
- * Tests a rule of Apache ZooKeeper that our leases depend on (docs/OPERATIONS.md). A session expires one
- * timeout after the *leader* last learned that it is active. The leader learns this from a follower's replies
- * to its pings, and not from the writes that the follower forwards. So the last write before the follower
- * dies may not extend the session.
- */
-test(
-  'Apache ZooKeeper ends a session a timeout after its leader heard of it: not earlier, and perhaps earlier than a timeout after the last write',
-  { timeout: STORY_TIMEOUT_MS },
-  () =>
-    withApacheZooKeeper({ tickMs: TICK_MS }, async ({ addresses, leader, signal }) => {
+test('the recipes work with Apache ZooKeeper, which grants sessions of at least two ticks', { timeout: STORY_TIMEOUT_MS }, () =>
+    withApacheZooKeeper({ tickMs: TICK_MS }, async ({ addresses, leader }) => {
       const leaderIndex = await leader()
-      const [witnessIndex, followerIndex] = [0, 1, 2].filter((other) => other !== leaderIndex)
-      const witness = coordinator({ servers: addresses[witnessIndex ?? 0] ?? '', sessionTimeoutMs: 3500 })
-      const victim = coordinator({
-        servers: addresses[followerIndex ?? 0] ?? '',
-        sessionTimeoutMs: SESSION_TIMEOUT_MS,
-      })
-      await victim.create('/victim', 'alive', { ephemeral: true })
-      await witness.sync()
-      expect(victim.session.timeoutMs).toBe(SESSION_TIMEOUT_MS)
-      const ended = new Promise<number>((resolve) => {
-        witness.watchChildren('/', (names) => {
-          if (names?.includes('victim') === false) resolve(performance.now())
-        })
-      })
-
-      const sent: number[] = []
-      for (let n = 0; n < 3; n++) {
-        await sleep(SESSION_TIMEOUT_MS / 6)
-        sent.push(performance.now())
-        await victim.setData('/victim', String(n))
-      }
-      signal(followerIndex ?? 0, 'SIGSTOP') // right after the reply to the last write
-      const endedAt = await ended
-      signal(followerIndex ?? 0, 'SIGCONT')
-      const [, previous = 0, last = 0] = sent
-      console.log(
-        `the session ended ${ms(endedAt - last)} after its last write, ${ms(endedAt - previous)} after the one before; timeout ${SESSION_TIMEOUT_MS} ms`,
-      )
-      expect(endedAt - previous).toBeGreaterThanOrEqual(SESSION_TIMEOUT_MS)
-      expect(endedAt - last).toBeLessThan(SESSION_TIMEOUT_MS + 2 * TICK_MS + 1000)
+      const witness = coordinator({ servers: addresses })
       const other = coordinator({ servers: addresses })
       await recipesThere([witness, other])
-      await Promise.all([witness, victim, other].map((client) => client.close()))
+      await Promise.all([witness, other].map((client) => client.close()))
       expect(await shortestSessionMs(addresses[leaderIndex] ?? ''), 'at least two ticks').toBe(2 * TICK_MS)
     }),
 )

@@ -30,7 +30,7 @@ async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<voi
   expect((await client.status()).map(({ server }) => server)).toEqual([old])
 
   spare.start()
-  await until('the spare runs', async () => ((await cluster.serverStatus(spare.name))?.leaseMs ?? 0) > 0)
+  await until('the spare runs', async () => (await cluster.serverStatus(spare.name))?.admitted === true)
   await new Operator(cluster).type(`npx catenary chain drain ${old}`)
   await cluster.process(old).stop()
   expect((await client.get('k'))?.text()).toBe('before')

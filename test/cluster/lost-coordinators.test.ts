@@ -9,12 +9,12 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 
 const SHAPE = { sessionTimeoutMs: 1000 } as const
 
-async function leases(cluster: LocalCluster): Promise<number[]> {
+async function whoHears(cluster: LocalCluster): Promise<boolean[]> {
   const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
-  return statuses.map((status) => status?.leaseMs ?? 0)
+  return statuses.map((status) => status?.hearsCoordinators === true)
 }
-const allLeased = async (cluster: LocalCluster) => (await leases(cluster)).every((ms) => ms > 0)
-const someLeased = async (cluster: LocalCluster) => (await leases(cluster)).some((ms) => ms > 0)
+const allHear = async (cluster: LocalCluster) => (await whoHears(cluster)).every(Boolean)
+const someHear = async (cluster: LocalCluster) => (await whoHears(cluster)).some(Boolean)
 
 const epochOf = async (cluster: LocalCluster) => (await cluster.chain())?.epoch ?? 0
 
@@ -72,7 +72,7 @@ test(
       expect(await catenary(['backup', 'take', file, ...coordinators])).toMatchObject({ status: 0 })
 
       await Promise.all(cluster.coordinators.map((process) => process.kill()))
-      await until('no lease lives', async () => !(await someLeased(cluster)))
+      await until('no server hears the coordinators', async () => !(await someHear(cluster)))
       const lost = join(cluster.options.directory, 'lost.backup')
       const taken = await catenary(['backup', 'take', lost, '--servers', cluster.clientServers.join(',')])
       expect(taken, taken.stderr).toMatchObject({ status: 0 })
@@ -146,7 +146,7 @@ test(
       expect([listed.status, majority]).toEqual([1, false])
       expect(members.map(({ answers }: { answers: boolean }) => answers)).toEqual([true, false, false])
 
-      await until('no lease lives', async () => !(await someLeased(cluster)))
+      await until('no server hears the coordinators', async () => !(await someHear(cluster)))
       const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
       expect(status.stdout).toContain('! no server hears a majority of the coordinators')
 
@@ -162,7 +162,7 @@ test(
       expect(filesIn(directory).filter((path) => statSync(path).uid !== account)).toEqual([])
       giveTo(own, directory)
       left.start()
-      await until('every server has a lease', () => allLeased(cluster))
+      await until('every server hears the coordinators', () => allHear(cluster))
       await cluster.untilWhole()
 
       // The coordinators that were considered lost start again, and elect their own leader. The data servers
@@ -180,7 +180,7 @@ test(
       await load.progress()
       expect(await epochOf(cluster)).toBe(epoch)
       left.start()
-      await until('every server has a lease again', () => allLeased(cluster))
+      await until('every server hears the coordinators again', () => allHear(cluster))
       const several = await list()
       expect([several.status, several.stderr]).toEqual([1, expect.stringContaining('several ensembles')])
       expect(await cluster.coordinatorStatus(left.name)).toMatchObject({ role: 'leader', leader: left.name })

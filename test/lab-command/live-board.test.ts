@@ -85,6 +85,7 @@ test('a process that is silent has no role', () => {
       ...each,
       answers: false,
       error: 'refused',
+      hearsCoordinators: false,
       leaseMs: 0,
       replicas: [],
     })),

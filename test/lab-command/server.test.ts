@@ -145,7 +145,7 @@ describe('a cluster', () => {
     const { story } = await until(opened, () => true)
     expect(story.slice(2).map(({ text }) => text)).toEqual([
       'n2 no longer answers',
-      'n2’s session ended; c0 is now n1, n3 at epoch 4',
+      'n2 was dropped; c0 is now n1, n3 at epoch 4',
     ])
   })
 

@@ -54,7 +54,7 @@ describe('the story', () => {
     const joins = chain(5, [member('n1')], 'n2')
     const handed = chain(6, [member('n1'), member('n2', false)])
     const serves = chain(7, [member('n1'), member('n2')])
-    expect(texts(full, one)).toEqual(['n2’s session ended; c0 is now n1 at epoch 4'])
+    expect(texts(full, one)).toEqual(['n2 was dropped; c0 is now n1 at epoch 4'])
     expect(texts(one, joins)).toEqual(['n2 begins to join; c0 is now n1 (n2 is joining) at epoch 5'])
     expect(texts(joins, handed)).toEqual([
       'n2 is a member, not serving yet; c0 is now n1, n2 (not serving yet) at epoch 6',
@@ -65,14 +65,15 @@ describe('the story', () => {
 
   test('of a drain', () => {
     const leaving = chain(4, [member('n1'), member('n2', true, true)])
-    expect(texts(leaving, chain(5, [member('n1')]))).toEqual(['n2 has left; c0 is now n1 at epoch 5'])
+    const { servers } = server({ server: 'n2' })
+    expect(texts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual(['n2 has left; c0 is now n1 at epoch 5'])
   })
 
-  test('of leases, incarnations and disks', () => {
-    expect(texts(server({}), server({ leaseMs: 0 }))).toEqual([
-      expect.stringContaining('n1 has no lease now'),
+  test('of sessions, incarnations and disks', () => {
+    expect(texts(server({}), server({ hearsCoordinators: false }))).toEqual([
+      expect.stringContaining('n1 has lost the coordinators'),
     ])
-    expect(texts(server({ leaseMs: 0 }), server({}))).toEqual(['n1 has a lease'])
+    expect(texts(server({ hearsCoordinators: false }), server({}))).toEqual(['n1 reaches the coordinators'])
     expect(texts(server({}), server({ incarnation: 2 }))).toEqual(['n1 begins a new incarnation'])
     expect(texts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
   })

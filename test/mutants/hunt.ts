@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { dirname, join } from 'node:path'
 import type { BySimulation } from '../../sim/broken/rule.ts'
 import type { Mutant } from './mutants.ts'
 
@@ -43,9 +44,17 @@ const MISFIT = /is not (defined|a function|iterable)|Cannot (read|set|destructur
 export async function hunt(cli: string, { name, noticed }: Mutant, seeds = SEEDS_MAX): Promise<Kill | null> {
   const kill = await ('exploring' in noticed
     ? explore(cli, ['explore', 'move', ...noticed.exploring.split(' ')])
-    : simulate(cli, noticed, seeds))
+    : 'story' in noticed
+      ? tell(cli, noticed.story)
+      : simulate(cli, noticed, seeds))
   if (kill !== null && MISFIT.test(kill.what)) throw new Error(`${name} is out of date: ${kill.what}`)
   return kill
+}
+
+async function tell(cli: string, title: string): Promise<Kill | null> {
+  const teller = join(dirname(cli), '..', 'test', 'mutants', 'tell-story.js')
+  const { failure } = await reportOf<{ readonly failure: string | null }>(teller, [title])
+  return failure === null ? null : { by: 'a story', what: failure, again: `node ${teller} '${title}'` }
 }
 
 async function explore(cli: string, words: readonly string[]): Promise<Kill | null> {

@@ -12,7 +12,7 @@ import { hunt, type Kill } from './hunt.ts'
 import { MUTANTS, type Mutant } from './mutants.ts'
 import { Workshop } from './workshop.ts'
 
-const names = (key: 'seed' | 'exploring') =>
+const names = (key: 'seed' | 'exploring' | 'story') =>
   MUTANTS.flatMap(({ name, noticed }) => (key in noticed ? [name] : [])).join(', ')
 
 const HELP = `Leaves out one rule of the protocols after another, and lets the simulator or the exploration notice it.
@@ -22,6 +22,8 @@ const HELP = `Leaves out one rule of the protocols after another, and lets the s
   npm run mutants -- no-lease-check --keep  keeps the build, and prints the command that repeats the failure
 
 Rules that a seed notices: ${names('seed')}
+
+Rules that a short story of leases notices: ${names('story')}
 
 Rules that are left to "catenary explore move", without a seed: ${names('exploring')}`
 

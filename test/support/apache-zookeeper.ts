@@ -15,7 +15,6 @@ interface ApacheZooKeeper {
   leader(): Promise<number>
   kill(index: number): Promise<void>
   restart(index: number): Promise<void>
-  signal(index: number, signal: NodeJS.Signals): void
 }
 
 /** @throws with installation advice if Apache ZooKeeper is not installed. */
@@ -40,10 +39,6 @@ export async function withApacheZooKeeper(
       },
       kill: (index) => group.kill(nameAt(index)),
       restart: (index) => group.restart(nameAt(index)),
-      signal: (index, signal) => {
-        const running = group.running.find(({ name }) => name === nameAt(index))
-        if (running !== undefined) process.kill(running.pid, signal)
-      },
     })
   } finally {
     await group.end()

@@ -1,4 +1,6 @@
 /** Builds the view of the data servers. */
+import { DRIFT_BOUND } from '../../../protocol/timers.ts'
+import { BOARD_LEASE_MS } from './options.ts'
 import { newestGiven } from '../../../chain/slots/slot-owner.ts'
 import { durableOf, isJoiner, type Replica, selfMember } from '../../../chain/state.ts'
 import { positionOf } from '../../../protocol/chain-config.ts'
@@ -21,11 +23,8 @@ import {
   type VersionView,
 } from './view.ts'
 
-/**
- * The length of a lease, as a fraction of the session timeout. The rest is a margin for clock drift
- * (ARCHITECTURE §5).
- */
-const LEASE_SHARE = 0.9
+/** The part of a lease that a server uses. The rest is a margin for clock drift (ARCHITECTURE §5). */
+const USED_LEASE_MS = BOARD_LEASE_MS * (1 - DRIFT_BOUND)
 
 export function processView(process: SimProcess): ProcessView {
   const { name, alive, paused, clockRate, costUs } = process
@@ -36,13 +35,13 @@ export function processView(process: SimProcess): ProcessView {
 /** @param startUs - the virtual time that the page displays as 0. */
 export function serverView(
   server: SimDataServer,
-  { sessionTimeoutMs, startUs }: { readonly sessionTimeoutMs: number; readonly startUs: number },
+  startUs: number,
 ): ServerView {
   const replicas = [...(server.replicas?.values() ?? [])]
   return {
     ...processView(server.process),
     replicas: replicas.map(replicaView),
-    lease: leaseView(server.process, replicas, { lengthMs: sessionTimeoutMs * LEASE_SHARE, startUs }),
+    lease: leaseView(server.process, replicas, { lengthMs: USED_LEASE_MS, startUs }),
   }
 }
 

@@ -49,7 +49,7 @@ export class Looker {
       atMs,
       events,
       servers: cluster.servers.map((server) =>
-        serverView(server, { sessionTimeoutMs: run.options.sessionTimeoutMs, startUs: run.startUs }),
+        serverView(server, run.startUs),
       ),
       coordinators: this.#coordinators(),
       clients: this.#clients(),

@@ -56,3 +56,9 @@ export const DEFAULT_OPTIONS: BoardOptions = {
   snapshotEntries: 1000,
   mutant: null,
 }
+
+/**
+ * The length of a lease on the board, which runs in slow motion. A real lease is much shorter, and a real
+ * server has one only while it has readers.
+ */
+export const BOARD_LEASE_MS = 2000

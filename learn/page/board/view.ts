@@ -47,7 +47,7 @@ export interface ProcessView {
 export interface ServerView extends ProcessView {
   /** The server's replicas, one for each of its chains. They hold no data while the server is down. */
   readonly replicas: readonly ReplicaView[]
-  /** The lease from the server's coordinator session, or null if it has none. */
+  /** The server's lease, or null if it has none. */
   readonly lease: LeaseView | null
 }
 

@@ -12,7 +12,7 @@ import type { MakeSimHost } from '../../../sim/copy-groups.ts'
 import type { Environment } from '../../../sim/faults/plan.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
-import type { BoardOptions } from './options.ts'
+import { BOARD_LEASE_MS, type BoardOptions } from './options.ts'
 
 /**
  * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
@@ -74,6 +74,7 @@ function shapeOf(options: BoardOptions): Partial<ClusterShape> {
     durability,
     replication,
     sessionTimeoutMs,
+    steadyLeaseMs: BOARD_LEASE_MS,
     snapshotEntries,
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],

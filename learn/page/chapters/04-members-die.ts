@@ -148,7 +148,7 @@ export const MEMBERS_DIE: Chapter = {
           op('put x=2', 'open'),
         ),
         stop(
-          'After some seconds of silence, n1 is removed from the chain, and n2 becomes the head.',
+          'After a wait for its lease (chapter 9), n1 is removed from the chain, and n2 becomes the head.',
           'n2',
           is('n2', { role: 'head' }),
           chainIs('n2 n3'),
@@ -181,9 +181,9 @@ export const MEMBERS_DIE: Chapter = {
           has('n3', '1 clean'),
         ),
         stop(
-          'After some seconds of silence, n2 is removed from the chain. n1 and n3 are neighbours now.',
+          'After a wait for its lease (chapter 9), n2 is removed from the chain. n1 and n3 are neighbours now.',
           'n1 n3',
-          is('n1 n3', { epoch: 2 }),
+          is('n1 n3', { epoch: 3 }),
           chainIs('n1 n3'),
         ),
         stop(

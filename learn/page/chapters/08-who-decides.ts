@@ -120,9 +120,9 @@ export const WHO_DECIDES: Chapter = {
           not(isDown('n1')),
         ),
         stop(
-          'Now two servers believe that they are the head: n1 in epoch 1, and n2 in epoch 2.',
+          'Now two servers believe that they are the head: n1 in epoch 1, and n2 in epoch 3.',
           'n1 n2',
-          is('n2', { role: 'head', epoch: 2 }),
+          is('n2', { role: 'head', epoch: 3 }),
           is('n1', { role: 'head', epoch: 1 }),
         ),
         stop(

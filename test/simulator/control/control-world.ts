@@ -13,8 +13,6 @@ export const SESSION_TIMEOUT_MS = 2_000
 
 /** A simulated control plane: coordinators, separate managers, and fake servers without data. */
 export class ControlWorld extends Ensemble {
-  readonly started: PretendServer[] = []
-
   /** @param options.size - number of coordinators. Default: 1. */
   constructor(seed = 1, options: { readonly size?: number; readonly verbose?: boolean } = {}) {
     super(seed, { size: 1, ...options })
@@ -52,7 +50,6 @@ export class ControlWorld extends Ensemble {
     const server = new PretendServer({ process: this.addProcess(name), network: this.network }, this.members)
     server.sessionTimeoutMs = sessionTimeoutMs
     server.start()
-    this.started.push(server)
     return server
   }
 
