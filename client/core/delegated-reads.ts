@@ -59,7 +59,8 @@ export function cachedAnswer(
   const { cache } = state
   const read = cache?.find(key, nowMs) ?? null
   if (cache === null || read === null) return null
-  if (read.time.untilMs - nowMs < read.time.lengthMs * REFRESH_BELOW) refresh(state, key, read.time, nowMs, out)
+  if (read.time.untilMs - nowMs < read.time.lengthMs * REFRESH_BELOW)
+    refresh(state, key, read.time, nowMs, out)
   return cache.copyOf(read.result)
 }
 

@@ -169,7 +169,11 @@ export class TreeMirror {
     const znode = await this.#read(fencePath(server))
     if (znode === null) return null
     const { isRaised } = this.#saidBy(znode, fenceFromJson)
-    return { isRaised, version: znode.stat.version, leaseMs: isRaised ? await this.#readLease(server) : LEASE_MS_MAX }
+    return {
+      isRaised,
+      version: znode.stat.version,
+      leaseMs: isRaised ? await this.#readLease(server) : LEASE_MS_MAX,
+    }
   }
 
   // Rule: lease-read-before-fence

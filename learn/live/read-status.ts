@@ -40,7 +40,15 @@ export function readStatus(json: string, address: string): ServerAnswer | Coordi
 }
 
 export function serverAnswer(status: DataServerStatus, address: string): ServerAnswer {
-  const { incarnation, hearsCoordinators, leaseMs, storage, pendingRequests, residentBytes, address: own } = status
+  const {
+    incarnation,
+    hearsCoordinators,
+    leaseMs,
+    storage,
+    pendingRequests,
+    residentBytes,
+    address: own,
+  } = status
   return {
     type: 'server',
     server: {

@@ -72,7 +72,10 @@ interface LiveProcess {
 
 export interface LiveServer
   extends LiveProcess,
-    Pick<DataServerStatus, 'incarnation' | 'hearsCoordinators' | 'leaseMs' | 'storage' | 'pendingRequests' | 'residentBytes'> {
+    Pick<
+      DataServerStatus,
+      'incarnation' | 'hearsCoordinators' | 'leaseMs' | 'storage' | 'pendingRequests' | 'residentBytes'
+    > {
   readonly replicas: readonly LiveReplica[]
   readonly rates: LiveRates | null
 }

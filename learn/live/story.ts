@@ -61,7 +61,8 @@ function serverChanges(old: LiveServer | undefined, now: LiveServer): Line[] {
   if (!old.answers) return lines
   if (old.hearsCoordinators && !now.hearsCoordinators)
     lines.push(bad(`${now.name} has lost the coordinators: its strong reads travel down the chain, or wait`))
-  if (!old.hearsCoordinators && now.hearsCoordinators) lines.push(good(`${now.name} reaches the coordinators`))
+  if (!old.hearsCoordinators && now.hearsCoordinators)
+    lines.push(good(`${now.name} reaches the coordinators`))
   if (old.storage === 'ok' && now.storage !== 'ok')
     lines.push(bad(`the disk of ${now.name} failed: ${now.storage}`))
   return lines
@@ -112,7 +113,8 @@ function chainChanges(old: LiveChain | undefined, now: LiveChain, servers: reado
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
   // Every member is marked as leaving before it is dropped. Only one that still answers has left by itself.
-  const isThere = (server: string) => servers.some(({ name, answers, isLate }) => name === server && answers && !isLate)
+  const isThere = (server: string) =>
+    servers.some(({ name, answers, isLate }) => name === server && answers && !isLate)
   const causes = [
     ...gone.map(({ server }) => `${server} ${isThere(server) ? 'has left' : 'was dropped'}`),
     ...(now.joining !== null && now.joining !== old.joining ? [`${now.joining} begins to join`] : []),

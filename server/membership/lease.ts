@@ -199,7 +199,10 @@ export class Lease {
   get #lengthMs(): number {
     const sorted = [...this.#roundTripsMs].sort((a, b) => a - b)
     const usualMs = sorted[(sorted.length - 1) >> 1] ?? 0
-    return Math.min(Math.max(this.#options.steadyMs ?? LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)), FAR_LEASE_MS_MAX)
+    return Math.min(
+      Math.max(this.#options.steadyMs ?? LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)),
+      FAR_LEASE_MS_MAX,
+    )
   }
 
   async #renew(fenceVersion: number): Promise<void> {

@@ -130,7 +130,10 @@ async function shortestSessionMs(server: string): Promise<number> {
   return client.timeoutMs
 }
 
-test('the recipes work with Apache ZooKeeper, which grants sessions of at least two ticks', { timeout: STORY_TIMEOUT_MS }, () =>
+test(
+  'the recipes work with Apache ZooKeeper, which grants sessions of at least two ticks',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
     withApacheZooKeeper({ tickMs: TICK_MS }, async ({ addresses, leader }) => {
       const leaderIndex = await leader()
       const witness = coordinator({ servers: addresses })

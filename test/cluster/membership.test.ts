@@ -78,7 +78,7 @@ test(
       // session may expire first, and then the manager's log has no such request.
       if (!steps.includes(`"msg":"${drained} has lost its session`)) {
         expect(steps).toContain(`"msg":"${drained} is being drained: asked to leave c0"`)
-        expect(steps).toContain(`"msg":"${drained} has stopped answering: dropped from c0"`)
+        expect(steps).toContain(`"msg":"${drained} has no lease any more: dropped from c0;`)
       }
       expect(cluster.process(drained).isRunning).toBe(true)
       await checkManyAt(test, victim)

@@ -86,7 +86,7 @@ test(
       expect(metrics).toMatch(
         /catenary_request_seconds_count\{listener="native",operation="increment",consistency=""\} \d/,
       )
-      expect(numberIn(metrics, 'catenary_lease_seconds')).toBeGreaterThan(0)
+      expect(numberIn(metrics, 'catenary_hears_coordinators')).toBe(1)
       expect(numberIn(metrics, 'catenary_fsync_seconds_count')).toBeGreaterThan(0)
       expect(numberIn(metrics, 'catenary_storage_ok')).toBe(1)
       const leader = (await cluster.leader()) ?? ''

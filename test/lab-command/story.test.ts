@@ -66,7 +66,9 @@ describe('the story', () => {
   test('of a drain', () => {
     const leaving = chain(4, [member('n1'), member('n2', true, true)])
     const { servers } = server({ server: 'n2' })
-    expect(texts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual(['n2 has left; c0 is now n1 at epoch 5'])
+    expect(texts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual([
+      'n2 has left; c0 is now n1 at epoch 5',
+    ])
   })
 
   test('of sessions, incarnations and disks', () => {

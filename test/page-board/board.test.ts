@@ -30,7 +30,7 @@ async function story(): Promise<Board> {
   await board.runFor(333.3)
   done(board, { type: 'crash', node: 'n2' })
   done(board, put('x', '6'))
-  expect(await board.runUntil('reconfiguration', 30_000)).toBe(true)
+  for (const _ of ['marked', 'dropped']) expect(await board.runUntil('reconfiguration', 30_000)).toBe(true)
   done(board, { type: 'restart', node: 'n2' })
   await board.runFor(4000)
   done(board, get('x', 'n2'))

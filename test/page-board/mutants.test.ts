@@ -41,6 +41,11 @@ class Stage {
     expect(holds()).toBe(true)
   }
 
+  /** Runs until a member was marked as leaving, and then dropped. */
+  async untilDropped(): Promise<void> {
+    for (let i = 0; i < 2; i++) await this.board.runUntil('reconfiguration', 30_000)
+  }
+
   /** Holds back the next message of this kind to this server. */
   async hold(kind: string, to: string, label: string): Promise<number> {
     const found = () =>
@@ -72,7 +77,7 @@ const STORIES: Record<MutantName, Story> = {
       stage.put('1')
       await board.runFor(500)
       stage.do({ type: 'isolate', node: 'n2' })
-      await board.runUntil('reconfiguration', 30_000)
+      await stage.untilDropped()
       await board.runFor(500)
       stage.put('2')
       await board.runUntil('answer', 15_000)
@@ -80,17 +85,16 @@ const STORIES: Record<MutantName, Story> = {
     },
   },
   'tail-without-lease': {
-    shows: 'not-linearizable',
+    // No read is stale here. For that, n1 would have to miss the epoch in which n3 is marked as leaving.
+    shows: 'ReadUnderLease',
     async run(stage) {
       const { board } = stage
       stage.put('1')
       await board.runFor(500)
-      stage.cutFrom('n3', [...COORDINATORS, 'n2'])
+      stage.cutFrom('n3', COORDINATORS)
+      await board.runFor(1_900)
       stage.put('2')
-      await board.runUntil('reconfiguration', 30_000)
-      stage.cutFrom('n1', [...COORDINATORS, 'n2'])
-      await board.runFor(200)
-      await stage.get('n2')
+      await stage.hold('ack', 'n1', 'ack 2')
       await stage.get('n1')
     },
   },
@@ -149,10 +153,10 @@ const STORIES: Record<MutantName, Story> = {
       stage.put('1')
       await board.runFor(500)
       stage.do({ type: 'power-cut', node: 'n2' })
-      await board.runUntil('reconfiguration', 30_000)
+      await stage.untilDropped()
       await board.runUntil('reconfiguration', 30_000)
       await stage.until(() =>
-        board.view.znodes.some(({ path, data }) => path.endsWith('/synced/n3') && data.includes('"epoch":3')),
+        board.view.znodes.some(({ path, data }) => path.endsWith('/synced/n3') && data.includes('"epoch":4')),
       )
       stage.do({ type: 'cut', from: 'n1', to: 'n3', both: false })
       stage.put('2')
@@ -182,7 +186,7 @@ const STORIES: Record<MutantName, Story> = {
     async run(stage) {
       const { board, leader } = stage
       const [one = '', other = ''] = COORDINATORS.filter((name) => name !== leader)
-      stage.do({ type: 'crash', node: leader })
+      stage.do({ type: 'pause', node: leader }) // after a crash, the followers would stand in turns
       await board.runFor(200)
       stage.do({ type: 'slow-link', from: one, to: other, factor: 20 })
       stage.do({ type: 'slow-link', from: other, to: one, factor: 20 })

@@ -99,14 +99,14 @@ describe('what the chapters say that will be seen', () => {
     ['middle', [2, 2, 1], 'n1 > n3'],
     ['tail', [2, 2, 2], 'n1 > n2'],
   ] as const)(
-    '4: the %s dies with the write on its way; the epoch rises by one, and nothing is lost',
+    '4: the %s dies with the write on its way; it is marked and dropped, and nothing is lost',
     async (which, held, members) => {
       const scenario = scenarioOf(4, which)
       const { board, said, tookMs, epochs } = await run(scenario)
-      expect(epochs).toHaveLength(1)
-      expect(epochs[0]).toContain(`epoch 2: ${members}`)
+      expect(epochs).toHaveLength(2)
+      expect(epochs[1]).toContain(`epoch 3: ${members}`)
       expect(said('put x=2')[0]).toMatch(/^version/)
-      const decided = board.history.marks.find(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
+      const decided = board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
       expect(1000 + BEGIN_MS + (tookMs('put x=2')[0] ?? 0)).toBeGreaterThan(decided)
       expect(said('get x')[0]).toMatch(/^2 /)
       if (which === 'tail') expect(said('get x at n3')[0]).toMatch(/^2 /)
@@ -163,8 +163,8 @@ describe('what the chapters say that will be seen', () => {
     const seen = await run(scenarioOf(8, 'old-head'))
     const before = seen.at(5900)
     expect(seen.replica('n1', before)).toMatchObject({ epoch: 1, role: 'head' })
-    expect(seen.replica('n2', before)).toMatchObject({ epoch: 2, role: 'head' })
-    expect(seen.replica('n1')).toMatchObject({ epoch: 2, role: 'removed' })
+    expect(seen.replica('n2', before)).toMatchObject({ epoch: 3, role: 'head' })
+    expect(seen.replica('n1')).toMatchObject({ epoch: 3, role: 'removed' })
     expect(seen.replica('n1').last).toBeGreaterThan(seen.replica('n1').commit)
     expect(seen.said('put x=2')[0]).toMatch(/^version/)
     expect(seen.tookMs('put x=2')[0]).toBeLessThan(3000)
@@ -179,7 +179,7 @@ describe('what the chapters say that will be seen', () => {
     expect(right.said('get x at n2')).toEqual(['failed'])
     const ends =
       right.at(4000).servers.find(({ name }) => name === 'n2')?.lease?.untilMs ?? Number.POSITIVE_INFINITY
-    const begins = right.board.history.marks.find(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
+    const begins = right.board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
     expect(ends).toBeLessThan(begins)
   })
 

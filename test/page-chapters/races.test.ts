@@ -28,7 +28,9 @@ function viewOf(lane: Lane, nowMs: number) {
   const { replicas } = conditions
   const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
   const isRecent = (kind: Request['kind']) => (request: Request) =>
-    request.kind === kind && request.atMs > nowMs - 1100 && request.atMs < nowMs - 100
+    request.kind === kind &&
+    request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
+    request.atMs < nowMs - 100
   const served = (kind: Request['kind']) => {
     const count = given.map(({ request }) => request).filter(isRecent(kind)).length
     return count === 0 ? 'none' : count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
@@ -62,6 +64,7 @@ const within = (least: number, most: number) =>
 const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
 const median = (ms: number) => ({ median: about(ms) })
 const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.25)]
+const ONE_LEASE = within(250, 700)
 const [OVERLOADED, TIMED_OUT, PROMPT] = [within(150, 5000), within(1400, 2800), within(20, 60)]
 const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
 
@@ -123,12 +126,13 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     'crash after one second': { [ALL]: { conditions: { crash: { position: 'first', atMs: 1000 } } } },
     'No protocol can write. The chains still answer reads': {
       [CHAINS]: { writes: 'none', reads: 'all' },
-      [STARS]: { writes: 'none', reads: 'none', read: { p99: within(1000, 1400) } },
+      raft: { writes: 'none', reads: 'none' },
+      backup: { writes: 'none' },
     },
-    'write again after about two seconds': {
-      [ALL]: { writes: 'all', write: { p99: TIMED_OUT } },
+    'Raft has waited for its election timeout': {
+      raft: { writes: 'all', write: { p99: TIMED_OUT }, read: { p99: TIMED_OUT } },
+      'chain craq backup': { writes: 'all', write: { p99: ONE_LEASE } },
       [CHAINS]: { read: { p99: PROMPT } },
-      [STARS]: { read: { p99: TIMED_OUT } },
     },
   },
   'tail-dies': {
@@ -136,12 +140,12 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     'Only Raft still writes': {
       raft: { writes: 'all', reads: 'all' },
       backup: { writes: 'none', reads: 'all' },
-      craq: { writes: 'none', reads: 'some' },
+      craq: { writes: 'none', reads: 'all' },
       chain: { writes: 'none', reads: 'none' },
     },
     'until the dead replica was removed': {
       raft: { write: { p99: PROMPT } },
-      'chain craq backup': { writes: 'all', write: { p99: TIMED_OUT }, members: [0, 1] },
+      'chain craq backup': { writes: 'all', write: { p99: ONE_LEASE }, members: [0, 1] },
     },
   },
   'two-sites': {

@@ -1,14 +1,15 @@
 /** Builds the view of the data servers. */
-import { DRIFT_BOUND } from '../../../protocol/timers.ts'
-import { BOARD_LEASE_MS } from './options.ts'
+
 import { newestGiven } from '../../../chain/slots/slot-owner.ts'
 import { durableOf, isJoiner, type Replica, selfMember } from '../../../chain/state.ts'
 import { positionOf } from '../../../protocol/chain-config.ts'
 import { isReserved } from '../../../protocol/collections.ts'
 import { asSeq, type Key } from '../../../protocol/ids.ts'
 import { rangesHave, slotOf } from '../../../protocol/slots.ts'
+import { DRIFT_BOUND } from '../../../protocol/timers.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { SimDataServer } from '../../../sim/server/sim-data-server.ts'
+import { BOARD_LEASE_MS } from './options.ts'
 import { bytesText, entryText } from './value-text.ts'
 import {
   type ChainEntryView,
@@ -33,10 +34,7 @@ export function processView(process: SimProcess): ProcessView {
 }
 
 /** @param startUs - the virtual time that the page displays as 0. */
-export function serverView(
-  server: SimDataServer,
-  startUs: number,
-): ServerView {
+export function serverView(server: SimDataServer, startUs: number): ServerView {
   const replicas = [...(server.replicas?.values() ?? [])]
   return {
     ...processView(server.process),

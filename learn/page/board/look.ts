@@ -48,9 +48,7 @@ export class Looker {
     const next: BoardView = {
       atMs,
       events,
-      servers: cluster.servers.map((server) =>
-        serverView(server, run.startUs),
-      ),
+      servers: cluster.servers.map((server) => serverView(server, run.startUs)),
       coordinators: this.#coordinators(),
       clients: this.#clients(),
       configs: configViews(cluster),

@@ -22,7 +22,7 @@ const DEMONSTRATIONS = {
   'tail-without-lease': {
     bug: 'the tail answers version queries after its lease has ended',
     tryThis:
-      'Write x. Cut the tail off from the coordinators and from the middle, and write again. At the moment when the tail is removed, cut the head off from those, too. Then read at the middle, and after that at the head.',
+      'Cut the tail off from the coordinators, and wait until its lease has ended. Write x, hold the acknowledgement to the head, and read x at the head.',
     paper: 'ARCHITECTURE §5',
   },
   'dirty-reads': {
@@ -62,7 +62,7 @@ const DEMONSTRATIONS = {
   },
   'votes-twice': {
     bug: 'a coordinator votes twice in one term',
-    tryThis: 'Crash the leader, and slow the links between the other two: both will become candidates.',
+    tryThis: 'Pause the leader, and slow the links between the other two: both will become candidates.',
     paper: 'Raft §5.2',
   },
   'longest-log': {

@@ -146,9 +146,9 @@ export const WHO_DECIDES: Chapter = {
           has('n2 n3', '2 clean'),
         ),
         stop(
-          'At last the news of epoch 2 reaches n1, and n1 knows that it was removed.',
+          'At last the news of epoch 3 reaches n1, and n1 knows that it was removed.',
           'n1',
-          is('n1', { role: 'removed', epoch: 2 }),
+          is('n1', { role: 'removed', epoch: 3 }),
           isLinearizable,
         ),
       ],

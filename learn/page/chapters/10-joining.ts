@@ -73,10 +73,10 @@ export const JOINING: Chapter = {
       stops: [
         ...BEGINNING,
         stop(
-          'Epoch 4 makes n3 the tail, and in this run it serves at once. n2 is still in epoch 3, in which n2 is the tail.',
+          'Epoch 5 makes n3 the tail, and in this run it serves at once. n2 is still in epoch 4, in which n2 is the tail.',
           'n2 n3',
-          is('n3', { role: 'tail', epoch: 4, serving: true }),
-          is('n2', { role: 'tail', epoch: 3 }),
+          is('n3', { role: 'tail', epoch: 5, serving: true }),
+          is('n2', { role: 'tail', epoch: 4 }),
         ),
         stop(
           'Client 1 writes x = 3, and n2 commits it without n3.',
@@ -114,10 +114,10 @@ export const JOINING: Chapter = {
       stops: [
         ...BEGINNING,
         stop(
-          'Epoch 4 makes n3 the tail, but it does not serve yet. It waits for n2, which is still in epoch 3.',
+          'Epoch 5 makes n3 the tail, but it does not serve yet. It waits for n2, which is still in epoch 4.',
           'n2 n3',
-          is('n3', { role: 'tail', epoch: 4, serving: false }),
-          is('n2', { epoch: 3 }),
+          is('n3', { role: 'tail', epoch: 5, serving: false }),
+          is('n2', { epoch: 4 }),
         ),
         stop(
           'Client 1 has written x = 3, and n2 has committed it without n3.',
@@ -133,11 +133,11 @@ export const JOINING: Chapter = {
           has('n3', '2 clean'),
         ),
         stop(
-          'n2 has learnt of epoch 4, and has handed over all that it committed. Only now does n3 serve.',
+          'n2 has learnt of epoch 5, and has handed over all that it committed. Only now does n3 serve.',
           'n2 n3',
           is('n3', { serving: true }),
           has('n3', '3 clean'),
-          is('n2', { role: 'middle', epoch: 4 }),
+          is('n2', { role: 'middle', epoch: 5 }),
         ),
         stop(
           'Client 2 asks n3 again, and gets 3.',

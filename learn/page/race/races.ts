@@ -13,8 +13,8 @@ import {
 } from './conditions.ts'
 
 const CRASH_MS = 1000
-/** No protocol has noticed the crash yet at this time. */
-const OUTAGE_MS = 2300
+/** No protocol has recovered from the crash yet at this time. */
+const OUTAGE_MS = 1240
 
 const stop = (atMs: number, text: string, ...look: ProtocolName[]): RaceStop => ({ atMs, text, look })
 
@@ -131,7 +131,7 @@ export const RACES: readonly RaceScenario[] = [
       ),
       stop(
         RACE_MS,
-        'All protocols write again after about two seconds, which their timeouts decide. Only the readers of the chains did not have to wait.',
+        'All protocols write again. Raft has waited for its election timeout, and the others only for a short lease.',
         'chain',
         'craq',
       ),
@@ -147,7 +147,7 @@ export const RACES: readonly RaceScenario[] = [
       ),
       stop(
         OUTAGE_MS,
-        'Only Raft still writes. The primary answers all reads, CRAQ answers those of clean keys, and the plain chain answers nothing.',
+        'Only Raft still writes. The primary and CRAQ still answer reads of clean keys, and the plain chain answers nothing.',
         'raft',
       ),
       stop(
