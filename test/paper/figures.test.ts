@@ -66,7 +66,11 @@ describe('CRAQ’s figures', () => {
   test('13: far from the tail clean reads are local, and with enough writes none is', () => {
     const [latency, local] = make('craq-13')
     expect(first(seriesOf(latency, 'CRAQ'))).toBeLessThan(1)
-    expect(last(seriesOf(latency, 'CRAQ, one reader alone'))).toBeGreaterThan(78)
+    // A dirty read waits for the rest of the round trip of the write that it has met.
+    for (const readers of ['CRAQ', 'CRAQ, one reader alone']) {
+      expect(last(seriesOf(latency, readers))).toBeGreaterThan(40)
+      expect(last(seriesOf(latency, readers))).toBeLessThan(80)
+    }
     expect(first(seriesOf(latency, 'chain'))).toBeGreaterThan(78)
     expect([first(seriesOf(local, 'CRAQ')), last(seriesOf(local, 'CRAQ'))]).toEqual([100, 0])
   })

@@ -68,7 +68,7 @@ export function craq13(options: FigureOptions): readonly Figure[] {
       ],
       remarks: [
         'The paper says that chain replication’s latency is constant and that CRAQ’s local reads take about nothing on an idle chain; other numbers of it we do not have.',
-        'Once all reads are dirty, ours of many readers take longer than a round trip: they share queries, and one that finds a query on the way waits for the next (it may not join one that began before it). A reader alone, like the paper’s replicas that ask for each read, is then as slow as chain replication.',
+        'Even if all reads are dirty, ours take no more than a round trip. A read is answered as soon as acks have committed the version that it met, and that write began before the read.',
       ],
     }),
     simulated(['craq', 13], {
