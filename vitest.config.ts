@@ -46,6 +46,7 @@ const LONGER = [
     'explore/reduced',
     'paper/figures',
     'quorum/simulation',
+    'simulator/failures/blame',
     'simulator/failures/table',
     'simulator/failures/far-and-frozen',
     'simulator/nemesis',

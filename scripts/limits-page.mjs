@@ -47,12 +47,7 @@ const SECTIONS = {
     ['server', 'hungMs', 'the age of a sync at which the disk counts as hung'],
   ],
   'Slow and unreachable members': [
-    [
-      'coordinator/manager',
-      'hearingMs',
-      'the wait for further reports before a member is blamed for a stall',
-    ],
-    ['coordinator/manager', 'longHearingMs', 'the same wait if the evidence is weak'],
+    ['coordinator/manager', 'longerHearingMs', 'the extra wait for further reports if the evidence is weak'],
     ['coordinator/manager', 'dragMs', 'the least delay for which a member is demoted'],
     ['coordinator/manager', 'dragPatienceMaxMs', 'the time for which that delay is tolerated'],
     ['coordinator/manager', 'dragPatienceMinMs', 'the time for which any delay is tolerated'],

@@ -9,6 +9,7 @@
  * gives the others a hearing: some time in which their reports can arrive.
  */
 import type { Joiner, Member } from '../../protocol/chain-config.ts'
+import { silenceOf } from '../../protocol/cluster.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { Cause } from '../../protocol/probation.ts'
 import type { ChainCase } from './chain-case.ts'
@@ -31,10 +32,11 @@ export interface Charge<Who extends Joiner = Member> {
  * one can carry the chain, so the last member stays, and so do members whose disks all hang.
  */
 export function worstCharge(chain: ChainCase): Charge | null {
-  const { view, config, state } = chain
+  const { view, config } = chain
   const members = activeMembers(view, config)
   const carriers = members.filter((one) => one.serving && !isHung(view, one) && !refuser(view, members, one))
   const living = members.filter((one) => one.serving && !refuser(view, members, one))
+  // Rule: last-member-blamed
   const hasOther = (servers: readonly Member[], member: Member) => servers.some((other) => other !== member)
   for (const member of members) {
     const by = refuser(view, members, member)
@@ -51,7 +53,7 @@ export function worstCharge(chain: ChainCase): Charge | null {
   for (const who of [...replaceable].reverse()) {
     const by = members.find((other) => other !== who && suspectOf(chain, other) === who.server)
     const why = `sends nothing to ${by?.server}, although it answers probes`
-    if (by) return { who, cause: 'unreachable', why, waitMs: state.limits.longHearingMs }
+    if (by) return { who, cause: 'unreachable', why, waitMs: hearingsOf(chain).longHearingMs }
   }
   return null
 }
@@ -61,7 +63,7 @@ export function worstCharge(chain: ChainCase): Charge | null {
  * joiner never makes a member leave.
  */
 export function joinerCharge(chain: ChainCase): Charge<Joiner> | null {
-  const { view, config, state } = chain
+  const { view, config } = chain
   const { joining: who } = config
   if (who === null || !isLive(view, who)) return null
   const members = activeMembers(view, config)
@@ -69,7 +71,7 @@ export function joinerCharge(chain: ChainCase): Charge<Joiner> | null {
   if (by) return deadCharge(who, by)
   if (isHung(view, who)) return hungCharge(chain, who)
   const cut = members.filter((member) => isCut(view, member, who))
-  const { hearingMs, longHearingMs } = state.limits
+  const { hearingMs, longHearingMs } = hearingsOf(chain)
   if (cut.length > 0)
     return { who, cause: 'unreachable', why: `is cut off from ${names(cut)}`, waitMs: hearingMs }
   const stuck = members.find(
@@ -96,17 +98,18 @@ const deadCharge = <Who extends Joiner>(who: Who, by: Member): Charge<Who> => ({
 })
 
 /** The hearing lets the other members report, in case their disks hang too. */
-const hungCharge = <Who extends Joiner>({ view, state }: ChainCase, who: Who): Charge<Who> => ({
+const hungCharge = <Who extends Joiner>(chain: ChainCase, who: Who): Charge<Who> => ({
   who,
   cause: 'hung',
-  why: `has a hung disk (a sync has run for ${Math.round(healthOf(view, who.server)?.syncMs ?? 0)} ms)`,
-  waitMs: state.limits.hearingMs,
+  why: `has a hung disk (a sync has run for ${Math.round(healthOf(chain.view, who.server)?.syncMs ?? 0)} ms)`,
+  waitMs: hearingsOf(chain).hearingMs,
 })
 
 /**
  * Charges the member that most other members cannot reach. On a tie, it is the one that is cut off from more
  * servers, spares included, and then the successor. A frozen member accuses nobody, so its accusers are safe.
  */
+// Rule: cut-off-member-stays
 function silenceCharge(
   chain: ChainCase,
   members: readonly Member[],
@@ -131,12 +134,13 @@ function silenceCharge(
 
 /** Returns how long the manager waits for further reports before it acts on the silence of `who`. */
 function hearingFor(
-  { view, state }: ChainCase,
+  chain: ChainCase,
   members: readonly Member[],
   who: Member,
   accusers: readonly Member[],
 ): number {
-  const { hearingMs, longHearingMs } = state.limits
+  const { view } = chain
+  const { hearingMs, longHearingMs } = hearingsOf(chain)
   const [accuser] = accusers
   if (accuser === undefined || accusers.length > 1)
     return accusers.length === members.length - 1 ? 0 : hearingMs
@@ -152,6 +156,12 @@ function hearingFor(
   if (isConfirmed || (thirds.length === 0 && who === members.at(-1))) return 0
   // Both members are alive, and only a spare can tell which is cut off. Spares are probed less often.
   return thirds.length > 0 && accuses(view, who.server, accuser.server) ? longHearingMs : hearingMs
+}
+
+/** Servers notice a silence at different moments, but within the cluster's time of silence of each other. */
+function hearingsOf({ view, state }: ChainCase) {
+  const hearingMs = silenceOf(view.options)
+  return { hearingMs, longHearingMs: hearingMs + state.limits.longerHearingMs }
 }
 
 /** Returns the neighbour from which a replica has received nothing for some seconds. */

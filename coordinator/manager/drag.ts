@@ -129,8 +129,8 @@ function linkDelayOf(view: ManagerView, a: ServerId, b: ServerId): number {
 /**
  * Returns the normal round trip between two servers.
  * - In one site it is 0, because the operator has said that they are near each other.
- * - Between two sites it is the best present round trip of any servers there. So a slow link between the
- *   sites makes nobody slow, and a server whose own links are slow differs from its neighbours.
+ * - Between two sites it is the best present round trip from either server to the other site. So a slow link
+ *   between the sites makes nobody slow, and a server whose own links are slow differs from its neighbours.
  * - If a server names no site, it is the shortest round trip that was measured. So a server that has always
  *   been far is not slow.
  */
@@ -138,13 +138,11 @@ function distanceOf(view: ManagerView, a: ServerId, b: ServerId): number {
   const [here, there] = [view.servers.get(a)?.site, view.servers.get(b)?.site]
   if (here === undefined || there === undefined) return measured(view, a, b, 'shortestMs') ?? 0
   if (here === there) return 0
-  const at = (site: string) => [...view.servers.values()].filter((one) => one.site === site)
-  const far = at(there)
-  return Math.min(
-    ...at(here).flatMap((one) =>
-      far.flatMap((other) => measured(view, one.server, other.server, 'roundTripMs') ?? []),
-    ),
-  )
+  const trips = [...view.servers.values()].flatMap(({ server, site }) => {
+    if (site !== here && site !== there) return []
+    return measured(view, server, site === here ? b : a, 'roundTripMs') ?? []
+  })
+  return Math.min(...trips)
 }
 
 /** Returns the lesser of the measurements at both ends of a working link, or null if there is none. */

@@ -47,6 +47,7 @@ export function demoteSlow(chain: ChainCase): Change | null {
   const [charge] = activeMembers(view, config).flatMap((member) => slowCharge(chain, member) ?? [])
   if (charge === undefined || someoneLeaves(chain) || isStalled(view, config)) return null
   const { who } = charge
+  // Rule: slowness-below-two
   const isEnough = othersServing(chain, who).length >= SERVING_MIN
   if (isEnough) return { ...leave(chain, who, convict(chain, charge)), step: 'demote' }
   chain.wait(`${who.server} is slow, but stays in ${config.chain} until ${SERVING_MIN} other members serve`)

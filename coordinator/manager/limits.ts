@@ -25,12 +25,10 @@ export interface PlannerLimits {
    */
   readonly quietMs: number
   /**
-   * If further reports could change which member is to blame for a stall, the manager waits this long for
-   * them.
+   * If further reports could change which member is to blame for a stall, the manager waits for the cluster's
+   * time of silence. It waits this much longer if the evidence is weak, or if only a spare can decide.
    */
-  readonly hearingMs: number
-  /** The wait for further reports if the evidence is weak, or if only a spare can decide the case. */
-  readonly longHearingMs: number
+  readonly longerHearingMs: number
   /** A member drags if a write would be this much faster without it, and also `dragFactor` times as fast. */
   readonly dragMs: number
   readonly dragFactor: number
@@ -99,8 +97,7 @@ export const PLANNER_LIMITS: PlannerLimits = {
   leaveMs: 2_000,
   gatherMs: 10_000,
   quietMs: 2_000,
-  hearingMs: 500,
-  longHearingMs: 3_000,
+  longerHearingMs: 2_500,
   dragMs: 50,
   dragFactor: 4,
   dragPatienceMaxMs: 8_000,

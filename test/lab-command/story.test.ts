@@ -3,6 +3,7 @@ import { readStatus } from '../../learn/live/read-status.ts'
 import { ratesOf, requestTimesOf, timesBetween } from '../../learn/live/request-times.ts'
 import type { LiveChain, LiveSnapshot } from '../../learn/live/snapshot.ts'
 import { storyOf } from '../../learn/live/story.ts'
+import { asChainId } from '../../protocol/ids.ts'
 import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
 
 const NOTHING: LiveSnapshot = {
@@ -35,6 +36,18 @@ const coordinator = (...args: Parameters<typeof coordinatorStatus>) => {
 const texts = (before: LiveSnapshot, after: LiveSnapshot) => storyOf(before, after).map(({ text }) => text)
 
 describe('the story', () => {
+  test('of a demotion is told once, in the words of the manager', () => {
+    const well = coordinator('c-1')
+    const demoted = [{ chain: asChainId('c0'), reason: 'n3 was demoted from c0' }]
+    const coordinators = well.coordinators.map((one) => ({
+      ...one,
+      manager: one.manager && { ...one.manager, demoted },
+    }))
+    const ill = { ...well, coordinators }
+    expect(texts(well, ill)).toEqual(['n3 was demoted from c0'])
+    expect(texts(ill, ill)).toEqual([])
+  })
+
   test('of slots that move, and of a chain that is removed', () => {
     const slots = [[0, 99]] as const
     const c0 = (more: Partial<LiveChain>): LiveSnapshot => ({

@@ -101,7 +101,8 @@ describe('ServingNeverEmpty', () => {
   test('two dead members leave one after the other, without a wait', () => {
     const reports = [health('n2', { n1: 'refuses', n3: 'refuses' })]
     expect(next({ servers: three, chain, health: reports })).toBe('leave: n1- n2 n3')
-    expect(next({ servers: three, chain: config(6, 'n1- n2 n3'), health: reports })).toBe('leave: n1- n2 n3-')
+    const later = { servers: three, chain: config(6, 'n1- n2 n3'), health: reports, silent: ['n2', 'n3'] }
+    expect(next(later)).toBe('leave: n1- n2 n3-')
   })
 
   test('a member that accuses all others is believed only after a long hearing', () => {

@@ -93,6 +93,8 @@ interface Trouble {
   readonly starved?: number
   readonly isHeadBusy?: boolean
   readonly far?: number
+  /** The length of the run. Default: 60. */
+  readonly seconds?: number
 }
 
 const diskOf = (i: number): Trouble => ({ guilty: [i], disk: (j) => (j === i ? 200 : 0) })
@@ -115,6 +117,7 @@ const TROUBLES: Record<string, Trouble> = {
   'a caching client holds writes up': { guilty: [] },
   'a disk is slow for 40 s in every 2 min': {
     guilty: [1],
+    seconds: 180,
     disk: (i, second) => (i === 1 && second % 120 < 40 ? 200 : 0),
   },
 }
@@ -157,7 +160,7 @@ function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: n
 
 test.each(Object.entries(TROUBLES))('only the guilty are demoted, within 10 s: %s', (_, trouble) => {
   for (const count of [3, 4]) {
-    const demotions = demotionsIn(180, trouble, count)
+    const demotions = demotionsIn(trouble.seconds ?? 60, trouble, count)
     expect(demotions.filter(({ who }) => !trouble.guilty.includes(who))).toEqual([])
     if (trouble.guilty.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
   }

@@ -176,7 +176,12 @@ function resetWhereLost(world: World): void {
       const one = world.server(server)
       return one?.registered !== incarnation && !((one?.disk.get(id)?.epoch ?? 0) >= 1)
     })
-    const candidate = world.servers.find((s) => (s.disk.get(id)?.epoch ?? 0) >= 1) ?? world.servers[0]
+    // A reset is refused beside a living newcomer, unless that newcomer is chosen.
+    const newcomer = config.members.find((m) => world.server(m.server)?.registered === m.incarnation)
+    const candidate =
+      (newcomer && world.server(newcomer.server)) ??
+      world.servers.find((s) => (s.disk.get(id)?.epoch ?? 0) >= 1) ??
+      world.servers[0]
     if (hopeless && candidate) chain.reset = { server: candidate.id, incarnation: null }
   }
 }

@@ -1,0 +1,58 @@
+/** The manager's decisions in cases beyond the table of failures (docs/architecture/health.md). */
+import { expect, test } from 'vitest'
+import { Bench, FOR_EVER } from './bench.ts'
+
+const forMs = FOR_EVER
+const namesOf = ({ cluster }: Bench) => cluster.members().map(({ name }) => name)
+const demotedOf = ({ cluster }: Bench) =>
+  [...cluster.managers.values()].flatMap((manager) => manager.status().demoted.map(({ reason }) => reason))
+
+test('two members are killed at once: writes go on as after one death', async () => {
+  const bench = await Bench.begin()
+  const targets = [bench.at('head'), bench.at('tail')]
+  bench.inject({ type: 'crash', targets, downMs: [forMs, forMs] })
+  await bench.seconds(1.5)
+  expect(bench.longestStallMs).toBeLessThan(500)
+  expect([...bench.dropped].sort()).toEqual(targets.map(({ name }) => name).sort())
+  await bench.check()
+})
+
+test('the head of a chain of two is cut off: the spare shows that the head must leave', async () => {
+  const bench = await Bench.begin({ shape: { servers: 3, replicationFactor: 2 } })
+  const target = bench.at('head')
+  bench.inject({ type: 'server-cut', target, mute: 'both', forMs })
+  await bench.seconds(5)
+  expect(bench.longestStallMs).toBeLessThan(4_000)
+  expect(bench.dropped).toEqual([target.name])
+  expect(bench.cluster.isWhole).toBe(true)
+})
+
+test('a probation outlives the manager, and ends when the disk is quick again', async () => {
+  const bench = await Bench.begin({ shape: { servers: 3, clients: 2 } })
+  const target = bench.at('middle')
+  bench.inject({ type: 'slow-sync', target, extraMs: 200, forMs: 8_000 })
+  await bench.seconds(6)
+  bench.inject({ type: 'crash', targets: [{ role: 'manager' }], downMs: [forMs] })
+  await bench.seconds(8)
+  expect(demotedOf(bench)).toEqual([
+    expect.stringMatching(/was demoted from c0, because it is slow \(sync 2/),
+  ])
+  expect(namesOf(bench)).not.toContain(target.name)
+  await bench.seconds(5)
+  expect(demotedOf(bench)).toEqual([])
+  expect(namesOf(bench)).toContain(target.name)
+})
+
+test('a server whose links fail again and again stays out', async () => {
+  const bench = await Bench.begin({ shape: { servers: 3, clients: 2 } })
+  const target = bench.at('tail')
+  const wasMember: boolean[] = []
+  for (let cuts = 0; cuts < 8; cuts++) {
+    wasMember.push(namesOf(bench).includes(target.name))
+    bench.inject({ type: 'server-cut', target, mute: 'both', forMs: 1_500 })
+    await bench.seconds(5)
+  }
+  expect(bench.dropped).toEqual([target.name])
+  expect(wasMember.slice(0, 2)).toEqual([true, true])
+  expect(wasMember.slice(4).filter(Boolean).length).toBeLessThanOrEqual(1)
+})
