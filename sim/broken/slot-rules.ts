@@ -70,11 +70,11 @@ export const SLOT_RULES = {
   },
   'map-first': {
     rule: 'the last page of slots waits until the entry that gives them up has committed',
-    mutant: { change: 'remove', noticed: { exploring: '--targets 1 --retries 0 --crashes 0' } },
+    mutant: { change: 'remove', noticed: { exploring: '--targets 1 --retries 0 --crashes 0 --hasty 1' } },
   },
   'map-without-epoch': {
     rule: 'slots change their chain only in the epoch in which the old chain has given them up',
-    mutant: { change: () => true, noticed: { exploring: `${ALONE} --power-cuts 1 --hasty 1 --retries 0` } },
+    mutant: { change: () => true, noticed: { exploring: `${POWER_CUT} --hasty 1` } },
   },
   'trusts-its-log': {
     rule: 'the configuration decides who owns a slot, and not what the log has left in the store',
@@ -102,7 +102,7 @@ export const SLOT_RULES = {
   },
   'handover-before-caught-up': {
     rule: 'the manager orders the handover of slots only when their copy has caught up',
-    mutant: { change: () => true, noticed: { exploring: `${ALONE} --writes 0` } },
+    mutant: { change: () => true, noticed: { seed: 5, faults: FAULTS } },
   },
   'stalled-move-stays': {
     rule: 'the manager takes a move back that has stalled',

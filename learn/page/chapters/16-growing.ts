@@ -22,14 +22,15 @@ const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
 
 /**
  * The hash slot (group of keys) that contains x moves to another chain while a client writes x=2. The old
- * chain writes a log entry that gives up the slot. The link from n4 to n3 is slow, so that entry is still
- * uncommitted at n3 when x=2 arrives.
+ * chain writes a log entry that gives up the slot. The link from n3 to n4 is slow, so that entry is still
+ * uncommitted at n3 when x=2 arrives. The last page is slow too, so x=2 commits before the move ends.
  */
 const story = [
   put(0, 'client-1', 'x', '1'),
   at(1000, { type: 'move-slot', key: 'x' }),
-  slowLink(1000, 'n4', 'n3', 50),
-  put(2800, 'client-1', 'x', '2'),
+  slowLink(1000, 'n3', 'n4', 30),
+  put(2200, 'client-1', 'x', '2'),
+  slowLink(2200, 'n3', 'n1', 35),
   get(6000, 'client-2', 'x'),
 ]
 
@@ -55,10 +56,10 @@ const BEGINNING = [
     slotIs('n3 n4', 'owned'),
   ),
   stop(
-    'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. Its acknowledgement will be slow.',
+    'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. It travels slowly to n4.',
     'n3',
     slotIs('n3', 'given up'),
-    linkIs('n4>n3', 'slow'),
+    linkIs('n3>n4', 'slow'),
   ),
 ]
 
