@@ -70,7 +70,10 @@ export const SLOT_RULES = {
   },
   'map-first': {
     rule: 'the last page of slots waits until the entry that gives them up has committed',
-    mutant: { change: 'remove', noticed: { exploring: '--targets 1 --retries 0 --crashes 0 --hasty 1' } },
+    mutant: {
+      change: 'remove',
+      noticed: { exploring: '--targets 1 --retries 0 --crashes 0 --hasty 1 --every-order' },
+    },
   },
   'map-without-epoch': {
     rule: 'slots change their chain only in the epoch in which the old chain has given them up',

@@ -1,5 +1,5 @@
 import type { LogRecord } from '../../chain/events.ts'
-import { GIVEN_KEY } from '../../chain/slots/slot-records.ts'
+import { GIVEN_KEY, STATE_KEY, slotStateOf } from '../../chain/slots/slot-records.ts'
 import { durableOf, isTail, type Query, type Replica, selfMember } from '../../chain/state.ts'
 import { type ChainConfig, type Member, memberOf } from '../../protocol/chain-config.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -87,19 +87,28 @@ export class ChainObserver {
   /** A server has written this record to its log. */
   wrote(server: string, name: string, record: LogRecord): void {
     const got = this.#chain(name).seen.get(server)?.got
-    if (record.type === 'entry') this.#checkGivenUp(name, record.entry)
+    if (record.type === 'entry') this.#checkHandover(name, record.entry)
     if (record.type === 'entry') got?.set(record.entry.seq, record.entry)
     else if (record.type === 'reset') got?.clear()
     else if (record.type === 'truncate')
       for (const seq of got?.keys() ?? []) if (seq > record.to.seq) got?.delete(seq)
   }
 
-  /** HandoverOnOrder: the entry that gives slots up is of an epoch whose configuration orders that. */
-  #checkGivenUp(name: string, { epoch, writes }: Entry): void {
-    const config = writes[0]?.key === GIVEN_KEY ? this.#chain(name).configs.get(epoch) : undefined
-    if (config === undefined) return
-    const isOrdered = config.moving?.handover === true
-    must('HandoverOnOrder', isOrdered, name, () => `it gives slots up in epoch ${epoch}, without an order`)
+  /**
+   * HandoverOnOrder: the entry that gives slots up is of an epoch whose configuration orders that. So is the
+   * last page, with which the new chain takes its copy to be whole.
+   */
+  #checkHandover(name: string, { epoch, writes }: Entry): void {
+    const { key, value = null } = writes.at(-1) ?? {}
+    if (key === GIVEN_KEY) this.#checkOrdered(name, epoch)
+    const copy = key === STATE_KEY && value !== null ? slotStateOf({ value }).copy : null
+    if (copy?.wholeIn != null) this.#checkOrdered(copy.from, copy.wholeIn)
+  }
+
+  #checkOrdered(name: string, epoch: number): void {
+    const config = this.#chain(name).configs.get(epoch)
+    const isOrdered = config === undefined || config.moving?.handover === true
+    must('HandoverOnOrder', isOrdered, name, () => `it hands slots over in epoch ${epoch}, without an order`)
   }
 
   /** An operator orders a reset of this chain. Entries that only its former members hold are lost. */
