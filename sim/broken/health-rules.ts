@@ -4,6 +4,6 @@ import type { BrokenRule } from './rule.ts'
 export const HEALTH_RULES = {
   'hung-member-stays': {
     rule: 'a member whose disk hangs has to leave',
-    mutant: { change: 'remove', noticed: { seed: 1, faults: 'hung-disk' } },
+    mutant: { change: 'remove', noticed: { seed: 13, faults: 'hung-disk' } },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>

@@ -4,14 +4,14 @@ import type { BrokenRule } from './rule.ts'
 export const SUSPENSION_RULES = {
   'lease-survives-suspension': {
     rule: 'a server gives up its lease when its machine was suspended',
-    mutant: { change: 'remove', noticed: { seed: 1, faults: 'suspend' } },
+    mutant: { change: 'remove', noticed: { seed: 16, faults: 'suspend' } },
   },
   'renewal-survives-suspension': {
     rule: 'a renewal that was sent before a suspension gives no lease',
-    mutant: { change: () => false, noticed: { seed: 1, faults: 'suspend' } },
+    mutant: { change: () => false, noticed: { seed: 16, faults: 'suspend' } },
   },
   'cache-survives-suspension': {
     rule: 'a client empties its cache when its machine was suspended',
-    mutant: { change: 'remove', noticed: { seed: 1, faults: 'client-suspend' } },
+    mutant: { change: 'remove', noticed: { seed: 16, faults: 'client-suspend' } },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>

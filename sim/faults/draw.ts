@@ -1,6 +1,12 @@
 import type { Rng } from '../kernel/rng.ts'
 import type { HarshModel } from '../kernel/transport.ts'
-import { DEFAULT_KINDS, FAULTS_OF_CACHES, type FaultKind, LOSSES_OF_THE_TREE } from './kinds.ts'
+import {
+  DEFAULT_KINDS,
+  FAULTS_OF_CACHES,
+  type FaultKind,
+  LASTING_KINDS,
+  LOSSES_OF_THE_TREE,
+} from './kinds.ts'
 import type { Environment, Fault, FaultAction, FaultPlan, PartitionShape, Target } from './plan.ts'
 
 export interface DrawOptions {
@@ -64,6 +70,7 @@ export function drawFaults(rng: Rng, options: DrawOptions): FaultPlan {
   for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind))
   if (kinds.includes('crash') || kinds.includes('pause'))
     actions.push(...aftershocks({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
+  actions.push(...lastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
   actions.sort((a, b) => a.atMs - b.atMs)
   const { seed, durationMs, clients } = options
   return { seed, durationMs, clients, kinds, environment, actions }
@@ -168,6 +175,21 @@ function aftershocks(
     if (at < durationMs * 0.95) shocks.push({ kind, atMs: at, fault: FAULTS[kind](context) })
   }
   return shocks
+}
+
+/**
+ * Draws up to two faults that begin late, and are still active when the chains must make progress (see
+ * `demandProgress`). Few of the other faults last that long.
+ */
+function lastingFaults(context: DrawContext, kinds: readonly FaultKind[]): FaultAction[] {
+  const { rng, durationMs } = context
+  const lasting = kinds.filter((kind) => LASTING_KINDS.includes(kind))
+  return Array.from({ length: lasting.length === 0 ? 0 : rng.below(3) }, () => {
+    const kind = rng.pick(lasting)
+    const fault = FAULTS[kind](context)
+    const atMs = Math.floor(durationMs * (0.9 + 0.05 * rng.fraction()))
+    return { kind, atMs, fault: 'forMs' in fault ? { ...fault, forMs: Math.ceil(durationMs) } : fault }
+  })
 }
 
 const forMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(from, to)

@@ -83,6 +83,19 @@ export const CHANGES_OF_MEMBERS: readonly FaultKind[] = [
   'coordinators-restored',
 ]
 
+/** Kinds of faults that may last for ever, and that a chain must get over by itself. */
+export const LASTING_KINDS: readonly FaultKind[] = [
+  'vanish',
+  'long-pause',
+  'partition',
+  'one-way',
+  'server-cut',
+  'distance',
+  'throttle',
+  'slow-sync',
+  'hung-disk',
+]
+
 export const MOVES_OF_SLOTS: readonly FaultKind[] = ['slot-moves', 'scale-chains']
 
 /**

@@ -106,7 +106,7 @@ const REGRESSIONS: readonly Regression[] = [
   {
     run: { seed: 3_000_109_078 },
     found: 'the observer counted the lease of a replica that its server had dropped with the chain',
-    cured: 'sim/observer/replica-observer.ts (onServerMoved)',
+    cured: 'sim/observer/replica-observer.ts',
   },
   {
     run: { seed: 4, redis: true },
