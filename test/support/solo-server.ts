@@ -159,6 +159,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
     onBug,
     ...options.bounds,
   })
+  server.setStanding('connected')
   server.renewLease(NEVER_MS)
   register(server, ID, listener.port)
   if (options.head !== undefined) register(server, options.head.server, options.head.redisPort)
