@@ -45,6 +45,7 @@ test('a server without room refuses a chain, says so, and is no spare; with room
     joining: { server: asServerId('n4'), incarnation },
   })
   try {
+    server.setStanding('connected')
     server.renewLease(Number.MAX_SAFE_INTEGER)
     await server.learnConfig(config(3))
     expect(reports).toMatchObject([{ server: 'n4', epoch: 3, state: 'failed' }])
