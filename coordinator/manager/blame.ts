@@ -36,7 +36,6 @@ export function worstCharge(chain: ChainCase): Charge | null {
   const members = activeMembers(view, config)
   const carriers = members.filter((one) => one.serving && !isHung(view, one) && !refuser(view, members, one))
   const living = members.filter((one) => one.serving && !refuser(view, members, one))
-  // Rule: last-member-blamed
   const hasOther = (servers: readonly Member[], member: Member) => servers.some((other) => other !== member)
   for (const member of members) {
     const by = refuser(view, members, member)

@@ -6,4 +6,12 @@ export const HEALTH_RULES = {
     rule: 'a member whose disk hangs has to leave',
     mutant: { change: 'remove', noticed: { seed: 13, faults: 'hung-disk' } },
   },
+  'cut-off-member-stays': {
+    rule: 'one of two members that cannot reach each other has to leave',
+    mutant: { change: () => null, noticed: { seed: 7, faults: 'server-cut' } },
+  },
+  'slowness-below-two': {
+    rule: 'a slow member leaves only if two others go on serving',
+    mutant: { change: () => true, noticed: { seed: 12, faults: 'slow-sync' } },
+  },
 } as const satisfies Readonly<Record<string, BrokenRule>>

@@ -1,4 +1,3 @@
-import { BLAME_RULES } from './blame-rules.ts'
 import { CHAIN_RULES } from './chain-rules.ts'
 import { DELEGATION_RULES } from './delegation-rules.ts'
 import { EXPIRY_RULES } from './expiry-rules.ts'
@@ -16,7 +15,6 @@ export const BROKEN_RULES = {
   ...CHAIN_RULES,
   ...LEASE_RULES,
   ...SLOT_RULES,
-  ...BLAME_RULES,
   ...ORDER_RULES,
   ...DELEGATION_RULES,
   ...EXPIRY_RULES,
