@@ -61,17 +61,17 @@ test(
   'all data servers die, one soon after another: the first to die brings the chain back, if it is the first to return',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    // The session timeout is long, so that all servers are dead before any session expires. The session of
-    // the server that dies first still expires well before the other sessions.
+    // The first machine vanishes. The timeouts are long, so that the others die before they find it silent.
+    // Its session still expires well before theirs.
     withCluster({ coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster, connect }) => {
       await cluster.untilWhole()
       const [first, ...others] = cluster.servers
       if (first === undefined) throw new Error('there are no servers')
       const client = await connect({ timeoutMs: PATIENCE_MS })
       await client.put('k', 'acknowledged')
-      await first.kill()
+      first.signal('SIGSTOP')
       await sleep(2000)
-      await cut(others)
+      await cut(cluster.servers)
       await until('every session has ended', async () => {
         const manager = (await cluster.coordinatorStatus('coordinator-1'))?.['manager'] as ManagerStatus
         return manager.waiting.some(({ reason }) => reason.startsWith('c0 is down'))

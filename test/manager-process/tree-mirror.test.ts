@@ -53,5 +53,5 @@ test('wherever the connection breaks while the tree is read, the next refresh sh
     expect(servers.size).toBe(before.servers.size + 1)
     if (broken !== null) break
   }
-  expect(cutShort).toBeGreaterThan(2)
+  expect(cutShort, 'at the list of servers, and at the new registration').toBe(2)
 })
