@@ -119,7 +119,12 @@ export function keepDelegated(
   // retried, we know the send time only of its latest attempt. So a delegation in the reply to an earlier
   // attempt is given back.
   const time = call === request.call ? prolong(state, { server: from, chain }, { sentAtMs, result }) : null
-  if (time === null) return out.send(from, { type: 'returned', call, chain, key })
+  if (time === null) {
+    // At the replica, this delegation has replaced any earlier one of the key. So a cached answer of an
+    // earlier read would be left without a delegation, and no write would wait for it.
+    giveBack(state, key, state.cache.take(key), out)
+    return out.send(from, { type: 'returned', call, chain, key })
+  }
   const keyUntilMs = sentAtMs + (result.delegation.keyMs ?? Infinity) * (1 - DRIFT_BOUND)
   const read = { result, time, call, sentAtMs, keyUntilMs }
   for (const [other, gone] of state.cache.keep(key, read)) giveBack(state, other, gone, out)

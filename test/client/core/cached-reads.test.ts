@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
-import { Driver } from './driver.ts'
+import { Driver, type Sent } from './driver.ts'
 
 const chain = fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })
 const map = { ...fakeMap([chain]), delegates: true }
@@ -85,6 +85,20 @@ describe('a client that caches', () => {
     expect(second?.to).not.toBe(first.to)
     driver.answerRead(first, { delegation })
     expect(driver.takeRequests()).toEqual([{ to: first.to, message: returned(first.message.call) }])
+    expect(isCached(driver)).toBe(false)
+  })
+
+  test('forgets a key when it returns the delegation of a hedged read, which has replaced the earlier one', () => {
+    const driver = caching()
+    driver.get({ policy: 'head' })
+    driver.get({ policy: 'head' })
+    const [first, second] = driver.take() as [Sent, Sent]
+    driver.answerRead(first, { delegation })
+    driver.after(20)
+    driver.after(20)
+    expect(driver.takeOne().to).not.toBe(second.to)
+    driver.answerRead(second, { delegation })
+    expect(driver.take()).toContainEqual({ to: second.to, message: returned(second.message.call) })
     expect(isCached(driver)).toBe(false)
   })
 
