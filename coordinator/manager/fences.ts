@@ -20,11 +20,15 @@ import {
 
 /** Notes when this manager first saw each raised fence. The fence was raised before that time. */
 export function observeFences({ fences, nowMs }: ManagerView, { fencesSeen }: PlannerState): void {
-  for (const [server, { isRaised, version }] of fences) {
+  // Forget a fence as soon as it is down. If somebody deletes its znode, the versions begin again.
+  for (const [server, { version }] of fencesSeen) {
+    const fence = fences.get(server)
     // Rule: wait-of-an-earlier-fence
-    const isNew = fencesSeen.get(server)?.version !== version
-    if (isRaised && isNew) fencesSeen.set(server, { version, atMs: nowMs })
+    const isSameRaise = fence?.isRaised === true && fence.version === version
+    if (!isSameRaise) fencesSeen.delete(server)
   }
+  for (const [server, { isRaised, version }] of fences)
+    if (isRaised && !fencesSeen.has(server)) fencesSeen.set(server, { version, atMs: nowMs })
 }
 
 /** Returns the time at which a server's lease has certainly ended, or infinity if it may still renew. */

@@ -194,6 +194,15 @@ describe('members that are gone', () => {
     expect(planAt(100_270, { chain: config(6, 'n2 n3') }).fences).toEqual(lifted)
   })
 
+  test('ReadUnderLease: the wait begins anew if a deleted fence comes back with its old version', () => {
+    const state = newPlannerState()
+    const fenced = { servers, chain: marked, fenced: { n1: 250 } }
+    expect(next({ ...fenced, nowMs: 100_000 }, state)).toMatch(/^nothing/)
+    expect(next({ ...fenced, nowMs: 100_100, fenced: {} }, state)).toMatch(/^nothing/)
+    expect(next({ ...fenced, nowMs: 100_300 }, state)).toMatch(/^nothing/)
+    expect(next({ ...fenced, nowMs: 100_550 }, state)).toBe('drop-gone: n2 n3')
+  })
+
   test('ReadUnderLease: a return and a reset wait for the leases of the former members, too', () => {
     const back = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
     for (const reset of [null, { server: asServerId('n1'), incarnation: null }]) {
