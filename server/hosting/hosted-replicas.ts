@@ -150,7 +150,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       server,
     })
     this.set(chain, hosted)
-    this.stepChain(chain, { type: 'lease', untilMs: this.#lease })
+    this.#tellLease(chain)
     if (!this.#alive) this.stepChain(chain, { type: 'session-lost' })
     return hosted
   }
@@ -226,13 +226,19 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       if (this.#leaseMarginMs < 0) this.#leaseExpiries++
     }
     this.#lease = untilMs
-    this.stepAll({ type: 'lease', untilMs })
+    for (const chain of this.keys()) this.#tellLease(chain)
   }
 
   dropLease(): void {
     if (this.#lease === 0) return
     this.#lease = asMillis(0)
-    this.stepAll({ type: 'lease', untilMs: this.#lease })
+    for (const chain of this.keys()) this.#tellLease(chain)
+  }
+
+  /** Gives the lease to a replica. It reads the clock first, because that may end the lease. */
+  #tellLease(chain: ChainId): void {
+    const hosted = this.atPresentTime(chain)
+    hosted?.step({ type: 'lease', untilMs: this.#lease })
   }
 
   loseSession(): void {
