@@ -1,7 +1,7 @@
 /** Holds the state that belongs to one session of a data server with the coordinators. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
-import type { Incarnation } from '../../protocol/ids.ts'
+import type { ChainId, Incarnation } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { Lease } from './lease.ts'
 import type { Reports } from './reports.ts'
@@ -28,6 +28,8 @@ export interface IncarnationState {
   /** The error code of the last refused write. It is kept so that each refusal is logged only once. */
   refusal: string | null
   readonly watched: Set<string>
+  /** The chains whose newest readable configuration names this server, as a member or as the joiner. */
+  readonly ownChains: Set<ChainId>
   readonly reports: Reports
 }
 

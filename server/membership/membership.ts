@@ -5,6 +5,7 @@
 
 import type { Znode } from '../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../client/coordinator/errors.ts'
+import { memberOf } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../protocol/ids.ts'
@@ -82,6 +83,7 @@ export class Membership {
       lease: null,
       refusal: null,
       watched: new Set(),
+      ownChains: new Set(),
       reports: new Reports({
         client,
         server: this.#server.id,
@@ -419,30 +421,65 @@ export class Membership {
     if (incarnation.watched.has(path)) return
     incarnation.watched.add(path)
     incarnation.client.watchData(path, (znode) => {
-      if (znode !== null) this.#inBackground(this.#onChain(incarnation, chain, znode))
+      if (znode === null) return
+      const taken = this.#takeChain(incarnation, chain, znode)
+      this.#inBackground(
+        taken.then((problem) => (problem === null ? undefined : this.#complain(path, problem))),
+      )
     })
   }
 
-  /** Passes a chain's configuration to the server. Resolves when its replica has taken it. */
-  async #onChain(incarnation: IncarnationState, chain: ChainId, { data }: Znode): Promise<void> {
-    if (!this.#isCurrent(incarnation)) return
-    const [path, json] = [chainPath(chain), decoder.decode(data)]
+  /**
+   * Passes a chain's configuration to the server. Resolves when its replica has taken it.
+   *
+   * @returns what is wrong with the znode, or null.
+   */
+  async #takeChain(incarnation: IncarnationState, chain: ChainId, { data }: Znode): Promise<string | null> {
+    if (!this.#isCurrent(incarnation)) return null
+    const json = decoder.decode(data)
     const config = chainFromJson(chain, json)
-    if (config === null) return this.#complain(path, 'holds no configuration of that chain')
+    if (config === null) return 'holds no configuration of that chain'
     if ((ownerFromJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
-      return this.#complain(path, 'holds a configuration of another cluster')
+      return 'holds a configuration of another cluster'
+    const { id } = this.#server
+    if (memberOf(config, id) !== null || config.joining?.server === id) incarnation.ownChains.add(chain)
+    else incarnation.ownChains.delete(chain)
     await this.#server
       .learnConfig(config, reasonFromJson(json))
       .catch((error: Error) => this.#server.failStorage(error))
+    return null
   }
 
-  /** Reads the configurations of all chains now, because the watches may be behind. */
+  /**
+   * Reads the configurations of all chains now, because the watches may be behind. If the znode of one of
+   * this server's chains is invalid or gone, it may have dropped this server before. So this waits for its
+   * repair.
+   */
   async #takeConfigurations(incarnation: IncarnationState): Promise<void> {
-    const { client } = incarnation
+    for (let tries = 0; this.#isCurrent(incarnation); tries++) {
+      const unread = await this.#takeChains(incarnation)
+      // Rule: unreadable-configuration-trusted
+      const isComplete = unread.length === 0
+      if (isComplete) return
+      if (tries === 0)
+        this.#logger.error(
+          { znodes: unread.map(chainPath) },
+          'a configuration cannot be read: strong reads are slower until it is corrected',
+        )
+      await this.#pause(REFRESH_MS)
+    }
+  }
+
+  /** Takes the configuration of every chain. @returns those of this server's chains that have none. */
+  async #takeChains(incarnation: IncarnationState): Promise<ChainId[]> {
+    const { client, ownChains } = incarnation
     const chains = (await client.getChildren(PATHS.chains)).map(asChainId)
-    await Promise.all(
-      chains.map(async (chain) => this.#onChain(incarnation, chain, await client.getData(chainPath(chain)))),
+    const problems = await Promise.all(
+      chains.map(async (chain) =>
+        this.#takeChain(incarnation, chain, await client.getData(chainPath(chain))),
+      ),
     )
+    return [...ownChains].filter((chain) => problems[chains.indexOf(chain)] !== null)
   }
 
   /** Logs an invalid znode, which any client may have written. The server keeps using the earlier content. */

@@ -1,5 +1,5 @@
 /** The rules of leases and fences (ARCHITECTURE §5), and how to disable each. */
-import type { ManagerView, PlannerState } from '../../coordinator/manager/view.ts'
+import type { ManagerView } from '../../coordinator/manager/view.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { BrokenRule } from './rule.ts'
 
@@ -22,6 +22,10 @@ export const LEASE_RULES = {
   'renewal-before-configuration': {
     rule: 'a server takes the configurations after it has read its fence, and before it renews',
     mutant: { change: 'remove', noticed: STUCK },
+  },
+  'unreadable-configuration-trusted': {
+    rule: 'a server does not renew after a fence while the configuration of one of its chains is unreadable',
+    mutant: { change: () => true, noticed: { story: 'an unreadable configuration' } },
   },
   'lease-from-the-reply': {
     rule: 'a lease counts from the moment when its renewal was sent, not from the reply',
@@ -58,10 +62,7 @@ export const LEASE_RULES = {
   },
   'wait-of-an-earlier-fence': {
     rule: 'the wait for a lease begins anew with each raise of the fence',
-    mutant: {
-      change: (_real: unknown, _view: unknown, { fencesSeen }: PlannerState) => fencesSeen.size === 0,
-      noticed: RESTARTS,
-    },
+    mutant: { change: () => true, noticed: RESTARTS },
   },
   'drop-ignores-fence': {
     rule: 'a drop commits only while the same fence still stands',

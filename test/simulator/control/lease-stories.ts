@@ -44,6 +44,10 @@ class Story {
     this.#before.isFenced = false // a renewal may have committed just before
   }
 
+  setConfiguration(text: string): Promise<unknown> {
+    return this.#operator.ask((client) => client.setData('/catenary/chains/c0', text))
+  }
+
   drain(): Promise<unknown> {
     return this.#operator.ask((client) => client.create('/catenary/drain/n1', 'force'))
   }
@@ -196,6 +200,21 @@ export const LEASE_STORIES = {
     await story.pass(500)
     assert.deepEqual([n1.isMember, n1.hasLease, n1.lostSessions], [true, false, 0])
     n1.process.run(() => n1.takeConfigurations())
+    await story.msUntil(() => n1.hasLease)
+  },
+
+  async 'an unreadable configuration may hide a drop, so its members get no new lease'() {
+    const story = await Story.begin()
+    const { world, manager, n1 } = story
+    const text = world.text('/catenary/chains/c0') ?? ''
+    manager.process.crash()
+    await story.setFence(true)
+    await story.pass(300)
+    await story.setConfiguration('garbage')
+    await story.pass(10)
+    await story.setFence(false)
+    await story.pass(1_000, () => !n1.hasLease)
+    await story.setConfiguration(text)
     await story.msUntil(() => n1.hasLease)
   },
 
