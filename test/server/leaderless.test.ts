@@ -78,7 +78,7 @@ function start(id: ServerId, servers: Map<ServerId, DataServer>): DataServer {
     null,
   )
   for (const { server: peer } of config.members)
-    server.learnServer({ server: peer, host: 'host', zone: peer } as ServerRegistration)
+    server.learnServer({ server: peer, host: 'host', zone: String(peer) } as ServerRegistration)
   void server.learnConfig(config)
   servers.set(id, server)
   return server
