@@ -130,9 +130,9 @@ function updateLinks(replica: Replica, out: Outbox): void {
 }
 
 /**
- * Marks a neighbour as suspect if nothing has arrived from it for `stallMs`. This finds a broken link or a
- * very slow server, even when both servers look alive to the coordinators (docs/PROTOCOL.md, traps 15, 16).
- * The manager decides what to do.
+ * Marks a neighbour as suspect if nothing has arrived from it for `stallMs`. This finds a link of this chain
+ * that is stuck although both servers answer probes (docs/PROTOCOL.md, trap 15). The manager acts on it only
+ * if no health report explains the stall.
  */
 export function suspectNeighbours(replica: Replica): void {
   const { upstream, downstream, limits, nowMs } = replica

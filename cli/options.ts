@@ -90,7 +90,7 @@ export const clusterShapeOptions = {
   },
   'session-timeout': numberOr(
     2000,
-    'Milliseconds after which a silent manager is considered dead. For a new cluster, also those for data servers; `catenary settings` changes them later',
+    'Milliseconds after which the session of a silent manager ends. For a new cluster, also those of data servers; `catenary settings` changes them later',
   ),
   'silence-timeout': numberOr(
     SILENCE_MS,

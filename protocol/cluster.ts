@@ -200,16 +200,15 @@ export interface ReplicaReport {
    *
    * - `synced`: the server that is joining the chain has caught up with the tail.
    * - `serving`: the new member has all entries of its predecessor, and answers requests.
-   * - `left`: the member that is to be removed has stopped answering reads.
+   * - `left`: the leaving member has stopped answering reads, and has finished its writes.
    * - `yielded`: the head that is to be replaced holds new writes back, and all its entries have committed.
    * - `failed`: the replica cannot take part in the chain.
    * - `member`: there is nothing to report but `suspects`.
    */
   readonly state: 'member' | 'synced' | 'serving' | 'left' | 'yielded' | 'failed'
   /**
-   * The predecessor or successor with which replication has stalled, or null. Both servers may look alive to
-   * the coordinators, for example if one is very slow or the network works in only one direction (PROTOCOL,
-   * traps 15 and 16).
+   * The predecessor or successor with which replication has stalled, or null. The manager acts on it only
+   * if no health report explains the stall (PROTOCOL, trap 15).
    */
   readonly suspects: ServerId | null
   /**

@@ -149,7 +149,8 @@ export class TcpConnection {
       () => this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${options.helloTimeoutMs} ms`),
       options.helloTimeoutMs,
     )
-    // Each step of dialling takes a round trip, so each has the whole time. Else a far peer is never reached.
+    // Each step of dialling takes a round trip, so each has the whole time. Otherwise a far peer is never
+    // reached.
     for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.#helloTimer.refresh())
     socket.setNoDelay(true)
     socket.setKeepAlive(true, KEEP_ALIVE_MS)

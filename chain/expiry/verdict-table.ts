@@ -97,7 +97,7 @@ export class Verdicts<Read> {
     return reads
   }
 
-  /** Has the current query sent again at once. The answer to an earlier copy still counts. */
+  /** Makes the current query due for a repeat. The answer to an earlier copy still counts. */
   sendAgain(): void {
     if (this.#query !== null) this.#query.sentAt = null
   }

@@ -28,7 +28,7 @@ export const serverCommand = command({
     zone: textOr('', 'Failure domain: a chain is spread over zones'),
     site: text('Data centre or region: a chain keeps the members of one site next to each other'),
     'session-timeout': number(
-      'Milliseconds after which this server is considered dead if it is silent. Default: as the cluster has it when this server starts (catenary settings)',
+      'Milliseconds without contact to the coordinators after which this server leaves its chains. Default: as the cluster has it when this server starts (catenary settings)',
     ),
     'delegation-time': numberOr(
       CHAIN_LIMITS.delegationMs,

@@ -25,7 +25,7 @@ export const settingsCommand = command({
       choices: DURABILITIES,
       describe: 'Where a write has to be at each member before it is acknowledged',
     },
-    'session-timeout': number('Milliseconds after which a silent data server is considered dead'),
+    'session-timeout': number('Milliseconds after which a server that reaches no coordinator leaves'),
     'silence-timeout': number('Milliseconds after which a member that does not answer the others leaves'),
     replicas: number('Number of members of each chain, as catenary scale changes it'),
     placement: text(

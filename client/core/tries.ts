@@ -260,7 +260,7 @@ export function send(state: ClientState, request: Request, server: string, out: 
   const { nowMs, limits, health } = state
   const tryMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
   request.tryUntilMs = patient ? request.deadlineMs : Math.min(request.deadlineMs, nowMs + tryMs)
-  // Look earlier whether the server is silent, unless it may hold the request.
+  // Check for silence before the attempt times out, unless the server may hold the request on purpose.
   const isHeld = operation.type === 'read' && operation.command.type === 'changes'
   request.wakeAtMs = isHeld ? request.tryUntilMs : Math.min(request.tryUntilMs, nowMs + limits.hedgeMinMs)
   out.send(server, messageOf(state, request, call))

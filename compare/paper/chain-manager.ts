@@ -42,7 +42,7 @@ export class ChainManager {
     )
   }
 
-  /** Removes a server from a chain, because the server's session has expired. */
+  /** Removes a server from a chain, because its death has been noticed. */
   evict(chain: ChainId, server: ServerId): void {
     const config = this.configs.get(chain)
     if (config === undefined) return

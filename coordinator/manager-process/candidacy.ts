@@ -87,9 +87,8 @@ export class Candidacy {
 
   /**
    * Becomes a candidate, and resolves when this manager is elected. This is the recipe `becomeLeader`, except
-   * that it notes who is ahead. The manager stays leader while it is
-   * disconnected. That is safe, because it acts only by writing znodes, and those writes fail once its
-   * session has expired.
+   * that it notes who is ahead. The manager stays leader while it is disconnected. That is safe, because it
+   * acts only by writing znodes, and those writes fail once its session has expired.
    */
   async #stand(): Promise<HeldZnode> {
     const { client, name, onChange } = this.#options

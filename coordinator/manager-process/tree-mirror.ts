@@ -162,7 +162,7 @@ export class TreeMirror {
   }
 
   /**
-   * Reads a fence, and then the lease behind it if it is raised. In this order, the lease is the last one
+   * Reads a fence and, if it is raised, then the server's lease. In this order, the lease is the last one
    * that the server can have. Other leases are not watched, so a renewal does not wake the manager.
    */
   async #readFence(server: ServerId): Promise<FenceView | null> {

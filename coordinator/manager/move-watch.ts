@@ -76,8 +76,8 @@ export const isMoveOverdue = (state: PlannerState): boolean =>
   state.moveWatch !== null && state.moveWatch.idleMs >= deadlineMsOf(state, state.moveWatch.move)
 
 /**
- * Describes the present move for operators, or returns null if there is none. The text names no time that
- * runs, because each new text is a write at the coordinators.
+ * Describes the present move for operators, or returns null if there is none. The text contains no elapsed
+ * time, because each new text is a write at the coordinators.
  */
 export function moveNoteOf(state: PlannerState): MoveNote | null {
   if (state.moveWatch === null) return null

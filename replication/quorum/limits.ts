@@ -10,9 +10,8 @@ export const DRIFT_BOUND = 0.1
 const MiB = 1024 * 1024
 
 /**
- * A follower's election timeout is 1.5 to 2.5 s. The mean of 2 s is the default session timeout of a data
- * server, so that a quorum and a chain notice a dead machine at about the same time. The heartbeat interval
- * is the same as the chain's: 100 ms.
+ * A follower's election timeout is 1.5 to 2.5 s. A quorum uses no other evidence of a death, so it notices
+ * one later than a chain does. The heartbeat interval is the same as the chain's: 100 ms.
  */
 export const QUORUM_RAFT_LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,

@@ -85,7 +85,7 @@ export class HealthMonitor {
       link.receivedBytes = receivedBytes
       if (link.sensor.onTick({ stepMs, silenceMs, sharesChain: link.sharesChain })) this.#probe(server, link)
     }
-    // On a crowded machine the ticks come late, and a hung disk must not be found late for that.
+    // Count the real time since the last tick, so that late ticks do not delay the report of a hung disk.
     this.#watchDisk(Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, LIMITS.diskStepMsMax)))
     this.#tickAtMs = nowMs
     this.#watchLoop()

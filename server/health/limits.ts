@@ -19,7 +19,8 @@ export const HEALTH_LIMITS = {
   /** A link is saturated if more bytes than this wait for it. A round trip then shows its queue. */
   saturatedBytes: 64 * 1024,
   /**
-   * The disk counts as hung if a sync has run for this long, or for four times of silence if that is more.
+   * The disk counts as hung if a sync has run for this long, or for four times the cluster's time of silence
+   * if that is more.
    */
   hungMs: 2000,
   /**

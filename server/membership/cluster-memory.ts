@@ -1,8 +1,7 @@
 /**
  * Stores on a data server's own disk what it knows about its cluster: the cluster's options, and the newest
- * configuration of each of its chains. `catenary coordinator
- * recover` uses this to restore coordinators that have lost their data. A server also starts from it when no
- * coordinator answers.
+ * configuration of each of its chains. `catenary coordinator recover` uses this to restore coordinators that
+ * have lost their data. A server also starts from it when no coordinator answers.
  */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'

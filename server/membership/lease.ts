@@ -227,7 +227,7 @@ export class Lease {
     this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)
   }
 
-  /** Stops the local reads, recalls the delegations, and then states that nothing rests on the lease. */
+  /** Stops the local reads, recalls the delegations, and then states the length 0. */
   async #return(fenceVersion: number): Promise<void> {
     if (this.#isReturned) return this.#sleep(null)
     // Rule: return-keeps-lease

@@ -9,8 +9,8 @@
  * - The coordinator is one value and receives reports at once. The manager may read it arbitrarily late.
  * - Time stands still while any step is possible without it. Then all servers retry together. `hasty` lets
  *   the clock of one server run ahead.
- * - A lease is a flag, and a session may expire only after its lease has. ARCHITECTURE §5 derives that order
- *   from clocks; it is not checked here.
+ * - A lease is a flag, and a session may expire only after its lease has. That order stands for the
+ *   manager's fence and its wait (ARCHITECTURE §5), which test/explore/lease-model.ts checks.
  * - Clients do not retry, and write without a session. A write is sent once, to a server that believes that
  *   it is the head.
  */

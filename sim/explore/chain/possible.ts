@@ -151,7 +151,7 @@ export class Possible {
     return found
   }
 
-  /** A session may expire only after its lease has (ARCHITECTURE §5). */
+  /** In this model a session expires only after the lease has. That stands for the manager's wait. */
   mayExpire(state: Int32Array, server: number): boolean {
     return !this.#server(state, server).up || this.#row.isExpired(state, server)
   }
