@@ -7,6 +7,7 @@ import {
 } from '../../protocol/chain-config.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { joinRanges, slotsIn } from '../../protocol/slots.ts'
+import { isHung } from './evidence.ts'
 import { droppedBy, isLive, isOfOtherCluster, type ManagerView, type Proposal, validReport } from './view.ts'
 
 /**
@@ -97,7 +98,7 @@ function checkSlots(view: ManagerView, proposal: Proposal, before: ChainConfig):
 
 /**
  * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
- * each dropped member is dead, or was marked as leaving.
+ * each dropped member is dead, was marked as leaving, or has a hung disk and gives way to one that returns.
  */
 function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig): void {
   const after = proposal.config
@@ -111,7 +112,8 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
     JSON.stringify(after.members) === JSON.stringify(rotated(before.members))
   invariant('UpdatePropagation', inOrder || isRotation, () => `members changed positions: ${story(proposal)}`)
   for (const member of before.members) {
-    const mayGo = remaining.includes(member) || member.leaving || !isLive(view, member)
+    const givesWay = proposal.step === 'return' && isHung(view, member)
+    const mayGo = remaining.includes(member) || member.leaving || !isLive(view, member) || givesWay
     invariant('ReadUnderLease', mayGo, () => `${member.server} was not asked to leave: ${story(proposal)}`)
   }
   const servesOn = servingMembers(before).some((member) => sameIncarnation(after, member)?.serving === true)
@@ -121,14 +123,15 @@ function checkDropped(view: ManagerView, proposal: Proposal, before: ChainConfig
 
 /**
  * Whether `member` is a former serving member that has come back, for example after a restart, while no
- * serving member is alive. Only then may it serve without a handoff from a predecessor.
+ * serving member is alive and has a working disk. Only then may it serve without a handoff from a
+ * predecessor.
  */
 function isReturn(view: ManagerView, before: ChainConfig, member: Member): boolean {
   const served = servingMembers(before)
   const held = view.servers.get(member.server)?.holds[before.chain]
   return (
     served.some(({ server }) => server === member.server) &&
-    !served.some((other) => isLive(view, other)) &&
+    !served.some((other) => isLive(view, other) && !isHung(view, other)) &&
     isLive(view, member) &&
     (held === undefined ? isUnused(before) : held.epoch >= 1)
   )

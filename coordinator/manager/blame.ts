@@ -12,9 +12,9 @@ import type { Joiner, Member } from '../../protocol/chain-config.ts'
 import { silenceOf } from '../../protocol/cluster.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { Cause } from '../../protocol/probation.ts'
-import type { ChainCase } from './chain-case.ts'
+import { type ChainCase, stateOf } from './chain-case.ts'
 import { accuses, activeMembers, healthOf, isCut, isHung, linkOf } from './evidence.ts'
-import { compareKeys, isLive, type ManagerView, validReport } from './view.ts'
+import { compareKeys, isLive, type ManagerView, sessionTimeoutOf, validReport } from './view.ts'
 
 /** The evidence against one server. */
 export interface Charge<Who extends Joiner = Member> {
@@ -36,6 +36,7 @@ export function worstCharge(chain: ChainCase): Charge | null {
   const members = activeMembers(view, config)
   const carriers = members.filter((one) => one.serving && !isHung(view, one) && !refuser(view, members, one))
   const living = members.filter((one) => one.serving && !refuser(view, members, one))
+  // Rule: last-member-blamed
   const hasOther = (servers: readonly Member[], member: Member) => servers.some((other) => other !== member)
   for (const member of members) {
     const by = refuser(view, members, member)
@@ -78,6 +79,31 @@ export function joinerCharge(chain: ChainCase): Charge<Joiner> | null {
   )
   if (!stuck) return null
   return { who, cause: 'unreachable', why: `has a stuck link to ${stuck.server}`, waitMs: longHearingMs }
+}
+
+/**
+ * Returns why a member cannot carry the chain that `leaver` is about to leave, or null if it may be able to.
+ * If the two accuse each other, both were alive a moment ago, and the earlier decision stands.
+ */
+export function chargeBeside(chain: ChainCase, leaver: Member, who: Member): Charge | null {
+  const { view } = chain
+  if (refuser(view, [leaver], who)) return deadCharge(who, leaver)
+  if (isHung(view, who)) return hungCharge(chain, who)
+  const isMute = stateOf(chain, who) === undefined && !accuses(view, who.server, leaver.server)
+  if (!isMute || !accuses(view, leaver.server, who.server)) return null
+  const why = `is cut off from ${leaver.server}`
+  return { who, cause: 'unreachable', why, waitMs: hearingsOf(chain).hearingMs }
+}
+
+/**
+ * Returns the charge against a hung member whose place the restarted server `heir` could take. If the member
+ * cannot reach that server, it may have died again. It is alive if its session outlasts two timeouts.
+ */
+export function chargeForHeir(chain: ChainCase, heir: Joiner, who: Member): Charge {
+  const { view } = chain
+  const charge = hungCharge(chain, who)
+  const doubtMs = accuses(view, who.server, heir.server) ? 2 * sessionTimeoutOf(view) : 0
+  return { ...charge, waitMs: charge.waitMs + doubtMs }
 }
 
 /**

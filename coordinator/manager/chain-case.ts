@@ -1,6 +1,7 @@
 /** The input and output types of the rules that decide a chain's next configuration (see chain-rules.ts). */
 import type { ChainConfig, Joiner, Member } from '../../protocol/chain-config.ts'
 import { membersWanted, type ReplicaReport } from '../../protocol/cluster.ts'
+import { isHung } from './evidence.ts'
 import type { Load, SpareSearch } from './placement.ts'
 import {
   isDraining,
@@ -54,12 +55,21 @@ export const withMember = (config: ChainConfig, old: Member, changes: Partial<Me
 export const othersServing = (chain: ChainCase, member: Member) =>
   chain.liveServing.filter((other) => other !== member && !other.leaving)
 
+/** Returns the live serving members that were not asked to leave. */
+export const servingOn = ({ liveServing }: ChainCase): Member[] =>
+  liveServing.filter(({ leaving }) => !leaving)
+/** Whether the disks of all members that serve on hang, so that no drop would let the chain commit again. */
+export function restsOnHungDisks(chain: ChainCase): boolean {
+  const members = servingOn(chain)
+  return members.length > 0 && members.every((member) => isHung(chain.view, member))
+}
+
 export const leave = ({ config }: ChainCase, member: Member, why: string): Change => ({
   step: 'leave',
   members: withMember(config, member, { leaving: true }),
   reason: `${member.server} ${why}: asked to leave ${config.chain}`,
 })
-/** Asks a healthy member to leave the chain. It may rejoin immediately. */
+/** Asks a working member to leave the chain. It gets time to finish its writes. */
 export function release(chain: ChainCase, member: Member, why: string): Change {
   chain.state.releases.set(chain.config.chain, member.server)
   return leave(chain, member, why)

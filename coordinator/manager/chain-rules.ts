@@ -14,7 +14,7 @@ import {
   withMember,
 } from './chain-case.ts'
 import { dropLeaving, keepOneStaying, markFailedNewcomer, markGone } from './drop-rules.ts'
-import { cancelBlamedJoin, demoteSlow, dropBlamed } from './health-rules.ts'
+import { cancelBlamedJoin, demoteSlow, dropBlamed, keepCarrier, replaceHung } from './health-rules.ts'
 import { comeBack } from './last-member.ts'
 import { chooseSpare, whyNoSpare } from './placement.ts'
 import { raiseProtocolVersion } from './protocol-version.ts'
@@ -34,6 +34,8 @@ const RULES: readonly Rule[] = [
   keepOneStaying,
   markGone,
   markFailedNewcomer,
+  keepCarrier,
+  replaceHung,
   dropLeaving,
   dropBlamed,
   cancelBlamedJoin,

@@ -5,7 +5,8 @@
  */
 import type { Member } from '../../protocol/chain-config.ts'
 import { LEASE_MS } from '../../protocol/leases.ts'
-import { type ChainCase, type Change, release, stateOf, without } from './chain-case.ts'
+import { type ChainCase, type Change, release, restsOnHungDisks, stateOf, without } from './chain-case.ts'
+import { accuses, activeMembers, isHung } from './evidence.ts'
 import { isLeaseOver } from './fences.ts'
 import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
 
@@ -49,13 +50,16 @@ export function markFailedNewcomer(chain: ChainCase): Change | null {
   return failed ? release(chain, failed, 'cannot take part') : null
 }
 
-/** Drops the leaving members whose leases are over, once the other members have given a sign of life. */
+/**
+ * Drops the leaving members whose leases are over, once the other members have given a sign of life. While
+ * the disks of all others hang, a leaving member is kept, because it may yet carry the chain.
+ */
 export function dropLeaving(chain: ChainCase): Change | null {
   const { config, state, view } = chain
   const dropped = config.members.filter(
     (member) => member.leaving && isLeaseOver(view, state, member.server) && !endsItsWork(chain, member),
   )
-  if (dropped.length === 0) return null
+  if (dropped.length === 0 || restsOnHungDisks(chain)) return null
   const waitedMs = Math.min(...dropped.map((member) => leavingForMs(chain, member)))
   const silent = dropped.some(({ serving }) => serving) ? silentMembers(chain, waitedMs) : []
   if (silent.length > 0) {
@@ -80,14 +84,17 @@ const leavingForMs = ({ view, state, config }: ChainCase, { server }: Member): n
   view.nowMs - (state.leavingSinceMs.get(`${config.chain}/${server}`) ?? view.nowMs)
 
 /**
- * Whether a healthy member that leaves on purpose still gets time to report `left`. A head first finishes its
- * writes, so that no client is left in doubt. Safety does not rest on this wait.
+ * Whether a member that leaves on purpose still gets time to report `left`. A head first finishes its writes,
+ * so that no client is left in doubt. One that is dead, cut off or hung cannot. Safety does not rest on this
+ * wait.
  */
 function endsItsWork(chain: ChainCase, member: Member): boolean {
   const { config, state, view } = chain
   const isOnPurpose = isDraining(view, member.server) || state.releases.get(config.chain) === member.server
   const said = stateOf(chain, member)
   if (!isOnPurpose || !isLive(view, member) || said === 'left' || said === 'failed') return false
+  const isAccused = activeMembers(view, config).some(({ server }) => accuses(view, server, member.server))
+  if (isAccused || isHung(view, member)) return false
   // Rule: leaver-not-awaited
   return leavingForMs(chain, member) < state.limits.leaveMs
 }

@@ -1,9 +1,21 @@
 /** Rules that take a dead, unreachable, hung or slow server out of a chain (docs/architecture/health.md). */
-import type { Joiner } from '../../protocol/chain-config.ts'
-import { type Charge, joinerCharge, worstCharge } from './blame.ts'
-import { type ChainCase, type Change, leave, othersServing, someoneLeaves } from './chain-case.ts'
+import { headOf, type Joiner, type Member } from '../../protocol/chain-config.ts'
+import { type Charge, chargeBeside, chargeForHeir, joinerCharge, worstCharge } from './blame.ts'
+import {
+  type ChainCase,
+  type Change,
+  leave,
+  othersServing,
+  release,
+  servingOn,
+  someoneLeaves,
+  stateOf,
+  stayingMembers,
+  wantedOf,
+} from './chain-case.ts'
 import { dragText } from './drag.ts'
 import { activeMembers, isHung, isStalled } from './evidence.ts'
+import { heirOf, returnOf } from './last-member.ts'
 import { beginProbation, SERVING_MIN } from './probation.ts'
 
 /**
@@ -18,6 +30,51 @@ export function dropBlamed(chain: ChainCase): Change | null {
   for (const { server } of activeMembers(view, config).filter((member) => isHung(view, member)))
     chain.wait(`${server} has a hung disk, but no other member can carry ${config.chain}`)
   return null
+}
+
+/**
+ * Lets a leaving member stay if none of the others can carry the chain, and asks those to leave instead. Both
+ * happen in one configuration, so that the old evidence cannot mark the same member again.
+ */
+// Rule: last-carrier-leaves
+export function keepCarrier(chain: ChainCase): Change | null {
+  const { config, liveServing } = chain
+  const others = servingOn(chain)
+  for (const leaver of liveServing.filter((member) => member.leaving && couldCarry(chain, member))) {
+    const charges = others.flatMap((other) => chargeBeside(chain, leaver, other) ?? [])
+    if (charges.length < others.length || !areHeard(chain, charges)) continue
+    return {
+      step: 'stay',
+      members: config.members.map((one) =>
+        one === leaver || others.includes(one) ? { ...one, leaving: one !== leaver } : one,
+      ),
+      reason: `${leaver.server} must stay in ${config.chain}, because ${convictAll(chain, charges)}`,
+    }
+  }
+  return null
+}
+
+/** A report in the present epoch shows that the member's process and disk have worked since it was marked. */
+const couldCarry = (chain: ChainCase, member: Member): boolean =>
+  stateOf(chain, member) !== undefined &&
+  !isHung(chain.view, member) &&
+  chain.view.servers.get(member.server)?.holds[chain.config.chain]?.unreadable === undefined
+
+/**
+ * Lets a restarted member restore the chain if the disks of all live ones hang. That is as safe as if their
+ * sessions had ended (see `comeBack`). With a weaker durability than `sync` the chain waits: a power cut may
+ * have cost the restarted member writes that the others still have.
+ */
+// Rule: restarted-member-waits
+export function replaceHung(chain: ChainCase): Change | null {
+  const { liveServing, view } = chain
+  if (view.options.durability !== 'sync' || !liveServing.every((member) => isHung(view, member))) return null
+  const heir = heirOf(chain)
+  if (heir === null) return null
+  const charges = liveServing.map((member) => chargeForHeir(chain, heir, member))
+  if (!areHeard(chain, charges)) return null
+  const change = returnOf(chain, heir, 'is back with its data')
+  return { ...change, reason: `${convictAll(chain, charges)}: ${change.reason}` }
 }
 
 /** Cancels the join of a server that cannot finish it, so that another spare can join. */
@@ -40,7 +97,8 @@ function slowJoinerCharge(chain: ChainCase): Charge<Joiner> | null {
 
 /**
  * Asks a member to leave that has dragged the chain for long enough, if two others go on serving. Otherwise
- * the member no longer counts as staying (see `stayingMembers`), so a spare joins and serves first.
+ * the member no longer counts as staying (see `stayingMembers`), so a spare joins and serves first. A head
+ * gets time to finish its writes, because a Redis client cannot repeat a write whose outcome is unknown.
  */
 export function demoteSlow(chain: ChainCase): Change | null {
   const { config, view } = chain
@@ -49,7 +107,11 @@ export function demoteSlow(chain: ChainCase): Change | null {
   const { who } = charge
   // Rule: slowness-below-two
   const isEnough = othersServing(chain, who).length >= SERVING_MIN
-  if (isEnough) return { ...leave(chain, who, convict(chain, charge)), step: 'demote' }
+  const ask = who === headOf(config) ? release : leave
+  if (isEnough) return { ...ask(chain, who, convict(chain, charge)), step: 'demote' }
+  // A chain that is to have one member must lose one anyway, and `releaseSurplus` waits for this rule.
+  const isSurplus = wantedOf(chain) === 1 && stayingMembers(chain).some((one) => one.serving && one !== who)
+  if (isSurplus) return ask(chain, who, convict(chain, charge))
   chain.wait(`${who.server} is slow, but stays in ${config.chain} until ${SERVING_MIN} other members serve`)
   return null
 }
@@ -72,6 +134,13 @@ function isHeard<Who extends Joiner>(
   state.hearings.set(key, { sinceMs, isOpen: true })
   return view.nowMs - sinceMs >= charge.waitMs
 }
+
+/** Whether all charges are heard. Their hearings run at the same time. */
+const areHeard = (chain: ChainCase, charges: readonly Charge[]): boolean =>
+  charges.filter((charge) => isHeard(chain, charge)).length === charges.length
+
+const convictAll = (chain: ChainCase, charges: readonly Charge[]): string =>
+  charges.map((charge) => `${charge.who.server} ${convict(chain, charge)}`).join(', and ')
 
 /** Begins the probation that a charge calls for, and returns the evidence in words. */
 function convict({ view, state, config }: ChainCase, { who, cause, why }: Charge<Joiner>): string {

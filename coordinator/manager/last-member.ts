@@ -1,6 +1,7 @@
-import { isUnused, type Member } from '../../protocol/chain-config.ts'
+import { isUnused, type Joiner, type Member, serversOf, servingMembers } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { ChainCase, Change } from './chain-case.ts'
+import { isHung } from './evidence.ts'
 import { compareKeys, isLive } from './view.ts'
 
 /**
@@ -14,11 +15,9 @@ import { compareKeys, isLive } from './view.ts'
  * have lost changes, and that their list of serving members is outdated.
  */
 export function comeBack(chain: ChainCase): Change | null {
-  const { config, view } = chain
-  const serving = config.members.filter((member) => member.serving)
-  const back = serving
-    .map((member) => ({ member, registration: view.servers.get(member.server) }))
-    .filter((one): one is Returned => one.registration !== undefined)
+  const { config } = chain
+  const serving = servingMembers(config)
+  const back = restarted(chain)
   // A special case: the chain was just added, and its first members died before they had stored anything. The
   // chain was never used, so it can start again without data.
   const beginsAnew =
@@ -44,18 +43,37 @@ export function comeBack(chain: ChainCase): Change | null {
     )
     return null
   }
-  const { server, incarnation } = best.registration
-  const others = serving.filter((member) => member !== best.member).map((member) => member.server)
+  return returnOf(chain, best.registration, `is back${beginsAnew ? '' : ' with its data'}`)
+}
+
+/** Returns the restarted member that could best carry the chain in place of members whose disks hang. */
+export function heirOf(chain: ChainCase): ServerRegistration | null {
+  const [best] = restarted(chain)
+    .filter(({ registration }) => mayReturn(chain, registration) && !isHung(chain.view, registration))
+    .sort((a, b) => compareKeys(rank(chain, a), rank(chain, b)))
+  return best?.registration ?? null
+}
+
+/** Makes a restarted member the only one that serves. `how` continues a sentence that begins with its id. */
+export function returnOf({ config, view }: ChainCase, { server, incarnation }: Joiner, how: string): Change {
+  const others = serversOf(servingMembers(config)).filter((other) => other !== server)
   const behind = config.members.filter((member) => !member.serving && isLive(view, member))
   return {
     step: 'return',
     members: [{ server, incarnation, serving: true, leaving: false }, ...behind],
     joining: config.joining && isLive(view, config.joining) ? config.joining : null,
-    reason: `${server} is back${beginsAnew ? '' : ' with its data'} and serves ${config.chain} again${
+    reason: `${server} ${how} and serves ${config.chain} again${
       others.length > 0 ? `; ${others.join(', ')} must rejoin` : ''
     }`,
   }
 }
+
+/** Returns the serving members whose servers have registered again, as another incarnation. */
+const restarted = ({ config, view }: ChainCase): Returned[] =>
+  servingMembers(config).flatMap((member) => {
+    const registration = view.servers.get(member.server)
+    return registration === undefined || isLive(view, member) ? [] : [{ member, registration }]
+  })
 
 interface Returned {
   readonly member: Member

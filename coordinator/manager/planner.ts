@@ -10,7 +10,7 @@ import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkProposal } from './assertions.ts'
 import { isBalancing, isSteady, nextMove, rotationBackoffNote } from './balance.ts'
-import { type ChainCase, type Change, join } from './chain-case.ts'
+import { type ChainCase, type Change, join, restsOnHungDisks } from './chain-case.ts'
 import { nextChange } from './chain-rules.ts'
 import { observeFences, throughFences } from './fences.ts'
 import { observe } from './memory.ts'
@@ -313,7 +313,7 @@ function planChange(
     endMove: (reason) => draft.endedMoves.push({ chain: config.chain, reason }),
   }
   const change = nextChange(chainCase)
-  if (chainCase.liveServing.length > 0)
+  if (chainCase.liveServing.length > 0 && !restsOnHungDisks(chainCase))
     for (const { server, leaving } of change?.members ?? config.members)
       if (leaving) draft.leaving.push(server)
   const crowded = change ? null : (whereUnplaced(view, config) ?? whereCrowded(view, config))

@@ -4,11 +4,18 @@
  * the manager can only make a probation longer.
  */
 import type { ChainConfig, Joiner } from '../../protocol/chain-config.ts'
+import { membersWanted } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { Cause, Probation } from '../../protocol/probation.ts'
 import { demotesSlow, wouldDrag } from './drag.ts'
 import { activeMembers, isCut, isHung, isStalled } from './evidence.ts'
-import type { ChainNote, ManagerView, PlannerState, TimedProbation } from './view.ts'
+import {
+  type ChainNote,
+  isDraining,
+  type ManagerView,
+  type PlannerState,
+  type TimedProbation,
+} from './view.ts'
 
 /** Slowness never leaves a chain with fewer serving members than this. */
 export const SERVING_MIN = 2
@@ -96,8 +103,8 @@ function flawOf(
 
 /**
  * Returns why a server must not join a chain, or null if it may. A chain that commits nothing ignores
- * probations. A chain with one serving member ignores slowness, because a slow second copy is better than
- * none.
+ * probations. A chain with one serving member ignores slowness if it needs a second copy, because a slow one
+ * is better than none.
  */
 export function whyUnfit(
   view: ManagerView,
@@ -106,7 +113,9 @@ export function whyUnfit(
   server: Joiner,
 ): Cause | 'on probation' | null {
   const serving = activeMembers(view, config).filter((member) => member.serving)
-  const takesSlow = serving.length < SERVING_MIN || !demotesSlow(view)
+  const needsCopy =
+    membersWanted(view.options, config.chain) > 1 || serving.some((one) => isDraining(view, one.server))
+  const takesSlow = (serving.length < SERVING_MIN && needsCopy) || !demotesSlow(view)
   const flaw = flawOf(view, state, config, server)
   if (flaw === 'hung' || flaw === 'unreachable') return flaw
   if (isStalled(view, config)) return null

@@ -269,7 +269,7 @@ export interface PlannerState {
   hasReadProbations: boolean
   /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
   readonly backoffs: Map<string, number>
-  /** For each chain, the member that was asked to leave although it is healthy (see `release`). */
+  /** For each chain, the member that was asked to leave although it works (see `release`). */
   readonly releases: Map<ChainId, ServerId>
   /** For each chain, the member that was asked to leave so that it joins again at the tail. */
   readonly rejoins: Map<ChainId, ServerId>

@@ -14,4 +14,16 @@ export const HEALTH_RULES = {
     rule: 'a slow member leaves only if two others go on serving',
     mutant: { change: () => true, noticed: { seed: 12, faults: 'slow-sync' } },
   },
+  'last-member-blamed': {
+    rule: 'a member is blamed only if another one can carry the chain',
+    mutant: { change: () => true, noticed: { story: 'the only member stays' } },
+  },
+  'last-carrier-leaves': {
+    rule: 'a leaving member stays if no other one can carry the chain',
+    mutant: { change: () => null, noticed: { story: 'a drained member stays' } },
+  },
+  'restarted-member-waits': {
+    rule: 'a restarted member takes over from members whose disks hang',
+    mutant: { change: () => null, noticed: { story: 'a restarted member takes over' } },
+  },
 } as const satisfies Readonly<Record<string, BrokenRule>>

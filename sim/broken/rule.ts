@@ -105,7 +105,7 @@ interface ByExploration {
   readonly exploring: string
 }
 
-/** A mutant that a short, deterministic run detects: one of test/simulator/control/lease-stories.ts. */
+/** A mutant that a short, deterministic run detects: one of those in test/mutants/tell-story.ts. */
 interface ByStory {
   /** The beginning of the story's title. */
   readonly story: string

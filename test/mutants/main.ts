@@ -23,7 +23,7 @@ const HELP = `Leaves out one rule of the protocols after another, and lets the s
 
 Rules that a seed notices: ${names('seed')}
 
-Rules that a short story of leases notices: ${names('story')}
+Rules that a short story notices: ${names('story')}
 
 Rules that are left to "catenary explore move", without a seed: ${names('exploring')}`
 

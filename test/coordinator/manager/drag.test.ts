@@ -3,7 +3,7 @@ import { checkProposal } from '../../../coordinator/manager/assertions.ts'
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { C0, config, first, four, health, next, server, three, view } from './sketch.ts'
+import { C0, config, first, four, health, next, report, server, three, view } from './sketch.ts'
 
 const chain = config(5, 'n1 n2 n3')
 const slowDisk = (id: string, syncMs = 300) => health(id, {}, { syncMs })
@@ -38,6 +38,20 @@ describe('a slow member', () => {
     expect(next({ ...later, chain: config(6, 'n1 n2', 'n3') }, state)).toMatch(/^nothing/)
     expect(next({ ...later, chain: config(7, 'n1 n2 n3*') }, state)).toMatch(/^nothing/)
     expect(next({ ...later, chain: config(8, 'n1 n2 n3') }, state)).toBe('demote: n1- n2 n3')
+  })
+
+  test('a head finishes its writes before it is dropped', () => {
+    const state = newPlannerState()
+    const sketch = { servers: three, health: [slowDisk('n1')] }
+    expect(first({ ...sketch, chain }, state)).toMatch(/demote: n1- n2 n3/)
+    const later = { ...sketch, chain: config(6, 'n1- n2 n3'), nowMs: 103_000 }
+    expect(next(later, state)).toMatch(/^nothing/)
+    expect(next({ ...later, reports: [report('n1', 6, 'left')] }, state)).toBe('drop-left: n2 n3')
+  })
+
+  test('is the one that leaves a chain that is to have one member', () => {
+    const sketch = { servers: three, factor: 1, chain: config(5, 'n1 n2'), health: [slowDisk('n1')] }
+    expect(first(sketch)).toMatch(/leave: n1- n2$/)
   })
 
   test('TwoServeOn is asserted', () => {

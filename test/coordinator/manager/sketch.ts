@@ -131,6 +131,7 @@ export interface ViewSketch {
   readonly health?: readonly HealthReport[]
   readonly probations?: readonly Probation[]
   readonly demoteSlow?: boolean
+  readonly durability?: ManagerView['options']['durability']
   readonly nowMs?: number
   readonly electedAtMs?: number
   readonly servers: readonly ServerRegistration[]
@@ -159,7 +160,7 @@ export const view = (sketch: ViewSketch): ManagerView => ({
     clusterId: 'x',
     chainCount: sketch.chainCount ?? 1,
     replicationFactor: sketch.factor ?? 3,
-    durability: 'sync',
+    durability: sketch.durability ?? 'sync',
     replication: 'craq',
     sessionTimeoutMs: 6_000,
     demoteSlow: sketch.demoteSlow ?? true,

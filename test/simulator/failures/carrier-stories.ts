@@ -1,0 +1,60 @@
+/**
+ * Short, deterministic runs in which only one member can carry a chain. carriers.test.ts runs them, and some
+ * mutants of sim/broken/health-rules.ts must fail them.
+ */
+import assert from 'node:assert/strict'
+import { serversOf } from '../../../protocol/chain-config.ts'
+import { SimCluster } from '../../../sim/cluster.ts'
+import { checkStore, finish } from '../../../sim/finish.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+
+/** Starts a chain without a spare, and lets its clients work for a second. */
+async function begin(servers: number) {
+  const cluster = new SimCluster({
+    rng: new Rng(1),
+    shape: { coordinators: 1, servers, replicationFactor: servers, clients: 2, thinkMs: [50, 200] },
+  })
+  assert.ok(await cluster.begin())
+  await cluster.seconds(1)
+  const [head, tail = head] = cluster.members()
+  assert.ok(head !== undefined && tail !== undefined)
+  return { cluster, head, tail }
+}
+
+/** Checks that `server` soon forms the chain alone, commits writes, and has lost none. */
+async function mustCarry(cluster: SimCluster, server: string): Promise<void> {
+  const isAlone = () => serversOf(cluster.config('c0')?.members ?? []).join() === server
+  assert.ok(await cluster.until(isAlone, 5), cluster.failure?.what ?? `${server} is not the only member`)
+  const log = cluster.observer.chains.committed('c0')
+  const { last } = log
+  assert.ok(await cluster.until(() => log.last > last, 5), cluster.failure?.what ?? 'no write commits')
+  await finish(cluster)
+  checkStore(cluster)
+  assert.equal(cluster.failure?.what, undefined)
+}
+
+export const CARRIER_STORIES = {
+  async 'the only member stays while its disk hangs'() {
+    const { cluster, head } = await begin(1)
+    head.disk.hang()
+    await cluster.seconds(4)
+    head.disk.release()
+    await mustCarry(cluster, head.name)
+  },
+
+  async 'a drained member stays if the disk of the other one hangs'() {
+    const { cluster, head, tail } = await begin(2)
+    tail.disk.hang()
+    cluster.operator.drain(head.name)
+    await mustCarry(cluster, head.name)
+  },
+
+  async 'a restarted member takes over if the disk of the other one hangs'() {
+    const { cluster, head, tail } = await begin(2)
+    tail.disk.hang()
+    cluster.process(head.name)?.crash()
+    await cluster.seconds(8)
+    cluster.start(head.name)
+    await mustCarry(cluster, head.name)
+  },
+}
