@@ -52,7 +52,7 @@ const LINGER_MS = 300
 /** The longest probation. It is short, so that a run does not wait long for its chains to be whole again. */
 const PROBATION_MAX_MS = 16_000
 /** The manager's times for a stalled slot move. They are short, so that many faults outlast them. */
-const moveLimits = (pace: number) => ({
+export const moveLimits = (pace: number) => ({
   moveStalledMs: 3_000 * pace,
   copyDeadlineMs: 6_000 * pace,
   handoverDeadlineMs: 3_000 * pace,

@@ -3,11 +3,19 @@
  * so. Each chain that *can* go on must then acknowledge a write (docs/SIMULATOR.md, Progress).
  */
 import { CLIENT_TICK_MS } from '../client/core/limits.ts'
-import type { ChainConfig } from '../protocol/chain-config.ts'
+import { DOUBLINGS_MAX } from '../coordinator/manager/move-watch.ts'
+import type { ChainConfig, Member } from '../protocol/chain-config.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../protocol/ids.ts'
-import { rangesHave, slotOf } from '../protocol/slots.ts'
+import {
+  commonRanges,
+  joinRanges,
+  rangesHave,
+  rangesWithout,
+  type SlotRange,
+  slotOf,
+} from '../protocol/slots.ts'
 import { SimClient } from './client/sim-client.ts'
-import type { SimCluster } from './cluster.ts'
+import { moveLimits, type SimCluster } from './cluster.ts'
 import { mustSoon } from './finish.ts'
 
 /**
@@ -18,34 +26,61 @@ const WRITE_EVERY_MS = 1_000
 /** The number of keys that are tried to find one of a chain. A chain with too few slots is not checked. */
 const KEYS_TRIED = 200
 
-/** Fails the run with `stuck` if a chain has a carrier for the whole bound, and acknowledges no write. */
+/** One part of the check. */
+interface Demand {
+  /** The name of the writer's process. */
+  readonly client: string
+  readonly withinS: number
+  /** Returns the slots in which a chain owes a write. */
+  readonly slotsOf: (config: ChainConfig) => readonly SlotRange[]
+}
+
+/**
+ * Fails the run with `stuck` if a chain has a carrier for the whole bound, and acknowledges no write. Slots
+ * that are moving away get more time, because the manager may first have to take a stalled handover back.
+ */
 export async function demandProgress(cluster: SimCluster): Promise<void> {
+  await demand(cluster, {
+    client: 'progress-client',
+    withinS: PROGRESS_WITHIN_S,
+    slotsOf: ({ slots, moving }) => rangesWithout(slots, moving?.slots ?? []),
+  })
+  const moving = joinRanges(cluster.chains.flatMap((chain) => cluster.config(chain)?.moving?.slots ?? []))
+  const longestHandoverMs = moveLimits(cluster.shape.pace).handoverDeadlineMs * 2 ** DOUBLINGS_MAX
+  await demand(cluster, {
+    client: 'progress-client-2',
+    withinS: PROGRESS_WITHIN_S + longestHandoverMs / 1000,
+    slotsOf: ({ slots }) => commonRanges(slots, moving),
+  })
+}
+
+async function demand(cluster: SimCluster, demanded: Demand): Promise<void> {
   const owing = new Set(cluster.chains)
   const isDone = () => {
     for (const chain of owing) {
       const config = cluster.config(chain)
-      if (config === null || carrierOf(cluster, config) === null || keyOf(config) === null)
+      if (config === null || carrierOf(cluster, config) === null || keyIn(demanded.slotsOf(config)) === null)
         owing.delete(chain)
     }
     return owing.size === 0
   }
   if (cluster.failure !== null || isDone()) return
-  const writer = startWriter(cluster, owing)
+  const writer = startWriter(cluster, owing, demanded)
   const what = () => {
     const configs = [...owing].flatMap((chain) => cluster.config(chain) ?? [])
     const carriers = configs.map((config) => `${carrierOf(cluster, config)} could carry ${config.chain}`)
     return `a write is acknowledged while the faults last: ${carriers.join(', ')}`
   }
-  await mustSoon(cluster, what, PROGRESS_WITHIN_S, isDone)
+  await mustSoon(cluster, what, demanded.withinS, isDone)
   writer.process.crash('stop')
 }
 
 /**
- * Finds a member with which the chain can go on. It serves and is not leaving, its process and its disk are
+ * Finds a member with which the chain can go on. It serves and has its data, its process and its disk are
  * healthy, and it has healthy links to a majority of the coordinators. These are healthy, too, and have
  * healthy links to each other. All other processes and links may have any fault.
  */
-function carrierOf(cluster: SimCluster, { members }: ChainConfig): string | null {
+function carrierOf(cluster: SimCluster, { chain, members }: ChainConfig): string | null {
   const { network, coordinators, harsh } = cluster
   if (harsh.lose + harsh.late > 0) return null
   const isHealthy = ({ disk }: (typeof coordinators | SimCluster['servers'])[number]) =>
@@ -57,20 +92,28 @@ function carrierOf(cluster: SimCluster, { members }: ChainConfig): string | null
   const healthy = coordinators.filter(isHealthy).map(({ name }) => name)
   const majority = Math.floor(coordinators.length / 2) + 1
   const carrier = members.find(
-    ({ server, serving, leaving }) =>
-      serving &&
-      !leaving &&
-      isHealthy(cluster.server(server)) &&
-      hasClique(reachedBy(server, healthy), majority),
+    (member) =>
+      member.serving &&
+      isHealthy(cluster.server(member.server)) &&
+      (!member.leaving || hasItsData(cluster, chain, member)) &&
+      hasClique(reachedBy(member.server, healthy), majority),
   )
   return carrier?.server ?? null
 }
 
+/** Whether a member certainly has every acknowledged write. After a restart, that needs durability `sync`. */
+function hasItsData(cluster: SimCluster, chain: ChainId, { server, incarnation }: Member): boolean {
+  const replicas = cluster.server(server).server?.replicas
+  const held = replicas?.holds[chain]
+  if (held === undefined || held.epoch < 1 || held.unreadable !== undefined) return false
+  return replicas?.incarnation === incarnation || cluster.shape.durability === 'sync'
+}
+
 /** Starts a client that no fault hits. It writes to each chain of `owing`, and deletes those that answer. */
-function startWriter(cluster: SimCluster, owing: Set<ChainId>): SimClient {
+function startWriter(cluster: SimCluster, owing: Set<ChainId>, demanded: Demand): SimClient {
   const client = new SimClient({
     network: cluster.network,
-    process: cluster.addProcess('progress-client'),
+    process: cluster.addProcess(demanded.client),
     servers: cluster.servers.map(({ name }) => name),
     exactlyOnce: true,
     caches: false,
@@ -81,7 +124,7 @@ function startWriter(cluster: SimCluster, owing: Set<ChainId>): SimClient {
   const write = () => {
     for (const chain of owing) {
       const config = cluster.config(chain)
-      const key = config === null ? null : keyOf(config)
+      const key = config === null ? null : keyIn(demanded.slotsOf(config))
       if (key === null) continue
       const expiry = { type: 'set', atWallMs: asMillis(0) } as const
       client.submit(
@@ -89,7 +132,7 @@ function startWriter(cluster: SimCluster, owing: Set<ChainId>): SimClient {
           type: 'write',
           command: { type: 'put', key, value: new TextEncoder().encode('x'), expiry, condition: null },
           destination: { type: 'slot', slot: slotOf(key) },
-          timeoutMs: PROGRESS_WITHIN_S * 1000,
+          timeoutMs: demanded.withinS * 1000,
           bytes: 64,
         },
         { done: () => owing.delete(chain), failed: () => {} },
@@ -102,11 +145,10 @@ function startWriter(cluster: SimCluster, owing: Set<ChainId>): SimClient {
   return client
 }
 
-/** Finds a key of this chain. Keys of moving slots are left out, because they need the other chain, too. */
-function keyOf({ slots, moving }: ChainConfig): Key | null {
-  for (let number = 0; number < KEYS_TRIED; number++) {
+function keyIn(slots: readonly SlotRange[]): Key | null {
+  for (let number = 0; slots.length > 0 && number < KEYS_TRIED; number++) {
     const key = asKey(`progress ${number}`)
-    if (rangesHave(slots, slotOf(key)) && !rangesHave(moving?.slots ?? [], slotOf(key))) return key
+    if (rangesHave(slots, slotOf(key))) return key
   }
   return null
 }

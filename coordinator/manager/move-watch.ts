@@ -10,7 +10,7 @@ import { rangesHaveAll, rangesText } from '../../protocol/slots.ts'
 import { type ManagerView, type MoveNote, type MoveWatch, type PlannerState, validReport } from './view.ts'
 
 /** The deadline and the pause stop doubling after this many attempts. */
-const DOUBLINGS_MAX = 4
+export const DOUBLINGS_MAX = 4
 /**
  * The time between two plans counts as at most this long. During a longer gap the manager was cut off from
  * the coordinators, or did not run, so it could not have seen any progress.

@@ -4,6 +4,7 @@ import { newestGiven } from '../../chain/slots/slot-owner.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import { checkStore, finish } from '../../sim/finish.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import { demandProgress } from '../../sim/progress.ts'
 
 async function begin(coordinators = 1) {
   const cluster = new SimCluster({
@@ -146,3 +147,19 @@ test('a cancel keeps a chain that was to be removed, and still has slots', async
   await examine()
   expect(cluster.chains.map((chain) => cluster.config(chain)?.slots)).toEqual([[[0, 8191]], [[8192, 16_383]]])
 })
+
+test.each([
+  [true, undefined],
+  [false, expect.stringMatching(/could carry c0/)],
+])(
+  'progress is demanded in the slots of a stalled handover (with a manager: %s)',
+  async (hasManager, what) => {
+    const { cluster, headOf, order, reach } = await begin()
+    order()
+    await reach('the slots are given up')
+    cluster.cut(headOf('c0'), headOf('c1'))
+    if (!hasManager) for (const manager of cluster.managers.values()) manager.stop()
+    await demandProgress(cluster)
+    expect(cluster.failure?.what).toEqual(what)
+  },
+)
