@@ -3,10 +3,13 @@ import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom
 import { LATENCY_BOUNDS_MS, type Latencies } from '../../protocol/status.ts'
 import { packageVersion } from '../package-version.ts'
 
+/** All labels of counters and gauges. The library rejects others, and so does the type `Row`. */
+const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation', 'peer'] as const
+
 type Labels = Readonly<Record<string, string>>
 
 /** One value of a Prometheus metric, with its labels, such as `[{ chain: 'c0' }, 42]`. */
-export type Row = readonly [Labels, number]
+export type Row = readonly [{ readonly [Name in (typeof LABELS)[number]]?: string }, number]
 
 /** Reads a metric's values: rows with labels, a single number, or null if it has no value. */
 type Rows<View> = (view: View) => number | null | readonly Row[]
@@ -67,8 +70,7 @@ export class MetricPage<View> {
     for (const { type, name, help } of families) {
       if (type === 'histogram') this.#times.set(name, new CollectedHistogram({ name, help, registers }))
       else {
-        const labelNames = LABELS
-        const options = { name, help, registers, labelNames }
+        const options = { name, help, registers, labelNames: LABELS }
         this.#numbers.set(name, type === 'counter' ? new Counter(options) : new Gauge(options))
       }
     }
@@ -101,9 +103,6 @@ export class MetricPage<View> {
     return this.#registry.metrics()
   }
 }
-
-/** All label names that any metric uses. The library rejects undeclared labels. */
-const LABELS = ['chain', 'listener', 'code', 'role', 'successor', 'member', 'operation']
 
 /**
  * A Prometheus histogram that does not count samples itself. It prints the counts of our own latency

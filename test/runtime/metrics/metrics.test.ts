@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { gatewayMetrics } from '../../../cli/nats-gateway/gateway-http.ts'
 import { managerMetrics } from '../../../coordinator/manager-process/metrics.ts'
 import { coordinatorMetrics } from '../../../coordinator/process/metrics.ts'
-import { asKey } from '../../../protocol/ids.ts'
+import { asIncarnation, asKey, asServerId } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
@@ -35,12 +35,16 @@ const replica = replicaFields({
   counters: { writes: 43, localReads: 10, versionQueries: 2, versionQueryReads: 5 },
 })
 
+const link = { incarnation: asIncarnation(1), state: 'answers', roundTripMs: 80, shortestMs: 79 } as const
+const health = { syncMs: 1, isDiskHung: false, lagMs: 0, isBusy: false, links: { [asServerId('n2')]: link } }
+
 const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
   statusOfServer('n1', {
     disk: { freeBytes: 1e9, reserveBytes: 1 },
     pendingRequests: 7,
     cluster: CLUSTER,
     replicas: [{ ...replica, ...of }],
+    health,
     ...more,
   })
 
@@ -124,6 +128,7 @@ describe('/metrics', () => {
     expect(text).toContain(`catenary_request_seconds_bucket{${append},le="0.005"} 1`)
     expect(text).toContain('catenary_requests_failed_total{listener="native",code="OVERLOADED"} 1')
     expect(text).toContain('catenary_link_lag_entries{chain="c0",successor="n2"} 2')
+    expect(text).toContain('catenary_peer_round_trip_seconds{peer="n2"} 0.08')
     expect(text).toContain('catenary_version_query_reads_total{chain="c0"} 5')
     expect(text).toContain('catenary_configurations_total{chain="c0"} 4')
     expect(text).toContain('catenary_replica_role{chain="c0",role="head"} 1')
