@@ -59,6 +59,8 @@ const LONGER = [
   ...[
     'apache-zookeeper',
     'bad-input-disks',
+    'bad-input-raw-bytes',
+    'releases',
     'elastic',
     'torture',
     'fewer-chains',

@@ -1,4 +1,4 @@
-/** Random clusters under random faults. `npm test` runs ten seeds, and `test:long` ten more. */
+/** Random clusters under random faults. `npm test` runs five seeds, and `test:long` fifteen more. */
 import { seedsAreWell } from './seeds.ts'
 
-seedsAreWell(11, 20)
+seedsAreWell(6, 20)

@@ -8,7 +8,7 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 import { checkSites, drawPlacement, drawSites } from './site-checks.ts'
 import { type Chain, type Server, World } from './world.ts'
 
-const SEEDS = process.env['CATENARY_TEST_LONG'] === undefined ? 200 : 500
+const SEEDS = process.env['CATENARY_TEST_LONG'] === undefined ? 100 : 500
 const STEPS = 500
 
 /**
