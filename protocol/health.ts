@@ -35,10 +35,9 @@ export interface HealthReport {
   readonly isDiskHung: boolean
   /** The typical lag of the event loop in milliseconds, counted only while the process uses little CPU. */
   readonly lagMs: number
-  /**
-   * Whether the process uses over a quarter of a core. Its syncs and round trips then show its load, and no
-   * fault.
-   */
+  /** The typical lag of the event loop in milliseconds while the process works hard. It shows the load. */
+  readonly loadMs: number
+  /** Whether the process uses over a quarter of a core. Its syncs may then show its load, and no fault. */
   readonly isBusy: boolean
   /** The links that have been measured. A missing one is unknown. */
   readonly links: Readonly<Record<ServerId, LinkHealth>>
@@ -52,6 +51,7 @@ export const healthSchema: Schema<HealthReport> = v.object({
   syncMs: duration,
   isDiskHung: v.boolean(),
   lagMs: duration,
+  loadMs: duration,
   isBusy: v.boolean(),
   links: validByName(
     v.object({

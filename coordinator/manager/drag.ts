@@ -12,6 +12,12 @@ import type { Drag, ManagerView, PlannerState, Slowdown } from './view.ts'
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7
 
+/**
+ * Load explains this many times the lag that it causes at the two ends of a link. A timer waits for half an
+ * iteration of the event loop on average, and a probe for up to two.
+ */
+const LOAD_TOLERANCE = 4
+
 /** The `share` of a server that no longer drags falls from 1 to 0 in this time. */
 const DRAG_FADES_MS = 2_000
 
@@ -121,9 +127,9 @@ function ownDelayOf(view: ManagerView, server: ServerId): number {
 
 /** Returns the part of a round trip that neither distance nor load explains. */
 function linkDelayOf(view: ManagerView, a: ServerId, b: ServerId): number {
-  if (healthOf(view, a)?.isBusy || healthOf(view, b)?.isBusy) return 0
+  const loadMs = (healthOf(view, a)?.loadMs ?? 0) + (healthOf(view, b)?.loadMs ?? 0)
   const roundTripMs = measured(view, a, b, 'roundTripMs') ?? 0
-  return Math.max(0, roundTripMs - DISTANCE_TOLERANCE * distanceOf(view, a, b))
+  return Math.max(0, roundTripMs - DISTANCE_TOLERANCE * distanceOf(view, a, b) - LOAD_TOLERANCE * loadMs)
 }
 
 /**

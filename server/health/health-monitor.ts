@@ -59,6 +59,7 @@ export class HealthMonitor {
       syncMs: durability.present === 'sync' ? Math.round(this.#disk.syncMs) : 0,
       isDiskHung: this.#disk.runningMs >= Math.max(LIMITS.hungMs, 4 * this.#silenceMs),
       lagMs: Math.round(this.#loop.lagMs),
+      loadMs: Math.round(this.#loop.loadMs),
       isBusy: this.#loop.isBusy,
       links: Object.fromEntries(links),
     }

@@ -22,7 +22,8 @@ const DELAYS_MS = [15, 35, 55]
 const CPU_WINDOW_MS = 1000
 
 export class LoopSensor {
-  readonly #samples = new RecentSamples(SAMPLES)
+  readonly #lags = new RecentSamples(SAMPLES)
+  readonly #loads = new RecentSamples(SAMPLES)
   #sampleCount = 0
   #sampledAtMs = Number.NEGATIVE_INFINITY
   #window: LoopTime | null = null
@@ -38,7 +39,9 @@ export class LoopSensor {
   /** Handles a timer that was started at `began`, and has run at `ended`. */
   onTimer(delayMs: number, began: LoopTime, ended: LoopTime): void {
     const isIdle = cpuShare(began, ended) < LIMITS.idleCpuShare
-    this.#samples.add(isIdle ? Math.max(0, ended.nowMs - began.nowMs - delayMs) : 0)
+    const lateMs = Math.max(0, ended.nowMs - began.nowMs - delayMs)
+    this.#lags.add(isIdle ? lateMs : 0)
+    this.#loads.add(isIdle ? 0 : lateMs)
     this.#window ??= began
     if (ended.nowMs - this.#window.nowMs < CPU_WINDOW_MS) return
     this.#isBusy = cpuShare(this.#window, ended) >= (this.#isBusy ? LIMITS.calmCpuShare : LIMITS.busyCpuShare)
@@ -46,7 +49,11 @@ export class LoopSensor {
   }
 
   get lagMs(): number {
-    return this.#samples.median
+    return this.#lags.median
+  }
+
+  get loadMs(): number {
+    return this.#loads.median
   }
 
   get isBusy(): boolean {

@@ -17,7 +17,8 @@ export function newsIn(report: HealthReport, published: HealthReport | null): Ne
     links.length !== before.size ||
     report.isBusy !== published.isBusy ||
     differ(report.syncMs, published.syncMs) ||
-    differ(report.lagMs, published.lagMs)
+    differ(report.lagMs, published.lagMs) ||
+    differ(report.loadMs, published.loadMs)
   for (const [server, link] of links) {
     const old = before.get(server)
     if (link.state !== (old?.state ?? 'answers')) return 'state'

@@ -148,14 +148,14 @@ describe('a disk', () => {
 })
 
 test.each([
-  { cpuShare: 0.05, expected: { lagMs: 165, isBusy: false } },
-  { cpuShare: 0.9, expected: { lagMs: 0, isBusy: true } },
+  { cpuShare: 0.05, expected: { lagMs: 165, loadMs: 0, isBusy: false } },
+  { cpuShare: 0.9, expected: { lagMs: 0, loadMs: 165, isBusy: true } },
 ])('timers that run every 200 ms with $cpuShare of a core give $expected', ({ cpuShare, expected }) => {
   const loop = new LoopSensor()
   const at = (nowMs: number) => ({ nowMs, cpuMs: nowMs * cpuShare })
   for (let nowMs = 0; nowMs < 3000; nowMs += 200)
     loop.onTimer(loop.onTick(nowMs) ?? 0, at(nowMs), at(nowMs + 200))
-  expect({ lagMs: loop.lagMs, isBusy: loop.isBusy }).toEqual(expected)
+  expect({ lagMs: loop.lagMs, loadMs: loop.loadMs, isBusy: loop.isBusy }).toEqual(expected)
 })
 
 test('a report is news only if a state has changed, or a number has changed much', () => {
@@ -165,6 +165,7 @@ test('a report is news only if a state has changed, or a number has changed much
     syncMs: 1,
     isDiskHung: false,
     lagMs: 0,
+    loadMs: 0,
     isBusy: false,
     links: {
       [asServerId('n2')]: { incarnation, state: 'answers', roundTripMs: 80, shortestMs: 80, ...link },

@@ -28,6 +28,17 @@ describe('a slow member', () => {
     expect(first({ servers: three, chain, health: [busy] })).toMatch(/demote: n1- n2 n3/)
   })
 
+  test('is not excused by its load, if its links are slow', () => {
+    const slow = { roundTripMs: 200, shortestMs: 0.3 }
+    const busy = { isBusy: true, loadMs: 3 }
+    const reports = [
+      health('n1', { n2: slow, n3: {} }, busy),
+      health('n2', { n1: slow, n3: slow }, busy),
+      health('n3', { n1: {}, n2: slow }, busy),
+    ]
+    expect(first({ servers: three, chain, health: reports })).toMatch(/demote: n1 n2- n3/)
+  })
+
   test('TwoServeOn: in a chain of two, a spare serves first', () => {
     const state = newPlannerState()
     const sketch = { servers: three, factor: 2, health: [slowDisk('n1')] }
@@ -159,6 +170,7 @@ function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: n
         syncMs,
         isBusy: isBusy(i),
         lagMs: isBusy(i) ? 0 : lag(i),
+        loadMs: isBusy(i) ? lag(i) / 2 : 0,
       })
     })
     const sketch = { servers, chain: config(5, members.join(' ')), health: reports, nowMs: 1000 * second }

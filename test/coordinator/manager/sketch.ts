@@ -121,6 +121,7 @@ export function health(
     syncMs: 1,
     isDiskHung: false,
     lagMs: 0,
+    loadMs: 0,
     isBusy: false,
     links: Object.fromEntries(Object.entries(links).map(([other, link]) => [other, linkOf(link)])),
     ...own,

@@ -271,6 +271,7 @@ export class World {
       syncMs: isOnlySlow || this.draw(3) === 0 ? 300 : 1,
       isDiskHung: !isOnlySlow && this.draw(10) === 0,
       lagMs: 0,
+      loadMs: 0,
       isBusy: false,
       links: Object.fromEntries(links),
     })

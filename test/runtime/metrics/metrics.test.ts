@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { gatewayMetrics } from '../../../cli/nats-gateway/gateway-http.ts'
 import { managerMetrics } from '../../../coordinator/manager-process/metrics.ts'
 import { coordinatorMetrics } from '../../../coordinator/process/metrics.ts'
-import { asIncarnation, asKey, asServerId } from '../../../protocol/ids.ts'
+import { asKey } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
@@ -35,8 +35,17 @@ const replica = replicaFields({
   counters: { writes: 43, localReads: 10, versionQueries: 2, versionQueryReads: 5 },
 })
 
-const link = { incarnation: asIncarnation(1), state: 'answers', roundTripMs: 80, shortestMs: 79 } as const
-const health = { syncMs: 1, isDiskHung: false, lagMs: 0, isBusy: false, links: { [asServerId('n2')]: link } }
+const link = { incarnation: 1, state: 'answers', roundTripMs: 80, shortestMs: 79 } as const
+const health = {
+  server: 'n1',
+  incarnation: 1,
+  syncMs: 1,
+  isDiskHung: false,
+  lagMs: 0,
+  loadMs: 0,
+  isBusy: false,
+  links: { n2: link },
+}
 
 const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
   statusOfServer('n1', {
