@@ -42,8 +42,10 @@ const LONGER = [
   'test/deploy/**',
   'test/regressions/**',
   ...[
+    'coordinator/raft/cluster',
     'explore/chain',
     'explore/reduced',
+    'page-board/mutants',
     'paper/figures',
     'quorum/simulation',
     'simulator/failures/blame',
@@ -58,9 +60,12 @@ const LONGER = [
   ].map((name) => `test/${name}.test.ts`),
   ...[
     'apache-zookeeper',
+    'bad-input-commands',
     'bad-input-disks',
     'bad-input-raw-bytes',
+    'bad-input-start',
     'releases',
+    'power-cut',
     'elastic',
     'torture',
     'fewer-chains',

@@ -216,6 +216,7 @@ describe('what the chapters say that will be seen', () => {
     expect(five).toBeGreaterThan(160)
     expect(five).toBeLessThan(250)
     expect(slow).toBeGreaterThan(600)
-    expect(slow).toBeLessThan(900)
+    // The slow member also spends its 40 ms on each probe that arrives meanwhile.
+    expect(slow).toBeLessThan(1000)
   })
 })
