@@ -238,8 +238,8 @@ export class CoordinatorSession {
   /**
    * Timeout for opening a connection. At first it is short enough to try every coordinator within one session
    * timeout. But opening a session is a replicated write, which may take longer on a slow network. So the
-   * timeout doubles each time that all coordinators have failed, up to the whole session timeout. It is at least
-   * twice the time that the last connection needed, so that far coordinators cost no such round again.
+   * timeout doubles each time that all coordinators have failed, up to the whole session timeout. It is at
+   * least twice the time that the last connection needed, so that far coordinators cost no such round again.
    */
   get #openTimeoutMs(): number {
     const count = this.#addresses.length

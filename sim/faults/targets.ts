@@ -85,8 +85,8 @@ function memberAt(
  *   it, would get its lease back.
  * - An absent server may be the only one with the newest data.
  *
- * A server counts as present if it is connected with a live session. The coordinators' tree is not enough, because it may be
- * stale.
+ * A server counts as present if it is connected with a live session. The coordinators' tree is not enough,
+ * because it may be stale.
  */
 export function allServersAreThere(cluster: FaultTarget): boolean {
   const { view } = cluster

@@ -1,8 +1,8 @@
 /**
- * A small model of leases that can be revoked (docs/architecture/leases.md). It tests the design, and shares no
- * code with the servers. One server is a member of two chains and has caching clients. It restarts and joins
- * again, its machine is suspended, and two managers that both believe they lead try to drop it. Messages are
- * late or lost, and the rates of clocks differ by less than 10 %.
+ * A small model of leases that can be revoked (docs/architecture/leases.md). It tests the design, and shares
+ * no code with the servers. One server is a member of two chains and has caching clients. It restarts and
+ * joins again, its machine is suspended, and two managers that both believe they lead try to drop it.
+ * Messages are late or lost, and the rates of clocks differ by less than 10 %.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import { Scheduler } from '../../sim/kernel/scheduler.ts'

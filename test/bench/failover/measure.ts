@@ -74,7 +74,9 @@ class SteadyLoad {
     clearInterval(this.#timer)
   }
 
-  /** Forgets the figures so far, and resolves once the store has recovered and all earlier reads have ended. */
+  /**
+   * Forgets the figures so far, and resolves once the store has recovered and all earlier reads have ended.
+   */
   async figuresFromNow(): Promise<Figures> {
     this.#failedAtMs = performance.now()
     this.#withoutWriteMs = 0
