@@ -29,7 +29,7 @@ export const FAULT_KINDS = {
   'coordinators-emptied':
     'all coordinators lose their disks, and an operator gives new ones the tree back that the data servers remember',
   'coordinators-restored':
-    'all coordinators get a copy of their disks back that is up to 20 s old, and an operator repairs their tree',
+    'all coordinators get a copy of their disks back that is up to 20 s old, start when all leases have run out, and an operator repairs their tree',
   'harsh-raft': 'messages between coordinators are lost, doubled, overtaken and late',
   elections:
     'a leader that was cut off with entries of its own returns while its successor is cut off; some runs are a storm of elections, without data servers',

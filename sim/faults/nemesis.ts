@@ -1,3 +1,4 @@
+import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { FaultTarget } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
@@ -62,6 +63,8 @@ export class Nemesis {
   #play: OldLeader | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
+  /** The time until which coordinators stay down after they have got an old copy of their disks. */
+  #leasesEndUs = 0
   #harsh = 0
   #healing = false
 
@@ -115,6 +118,8 @@ export class Nemesis {
    */
   heal(): void {
     if (this.#healing) return
+    const waitUs = this.#leasesEndUs - this.#cluster.scheduler.nowUs
+    if (waitUs > 0) return this.#after(Math.ceil(waitUs / 1000), () => this.heal())
     this.#cluster.note('heal')
     this.#healing = true
     this.#cancelTimers()
@@ -371,7 +376,10 @@ export class Nemesis {
     const lose = () => {
       if (copied === 'disks' && !allServersAreThere(this.#cluster)) return this.#after(OPERATOR_MS, lose)
       this.#hasOldCopy = copied === 'disks'
-      this.#coordinatorOutage(downMs)
+      // An old copy has forgotten the leases, so the operator lets them run out first (ARCHITECTURE §5).
+      const leaseMs = this.#hasOldCopy ? LEASE_MS_MAX : 0
+      this.#leasesEndUs = this.#cluster.scheduler.nowUs + leaseMs * 1000
+      this.#coordinatorOutage(Math.max(downMs, leaseMs))
       putBack()
       // The coordinators' disks were replaced, so none is corrupt any more. Unmark them: a marked disk would
       // be wiped later, which would lose data that the other coordinators rely on.
