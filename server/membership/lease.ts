@@ -254,8 +254,12 @@ export class Lease {
     const { client, incarnation } = this.#options
     const { id } = this.#server
     const stated: StatedLease = { ms }
-    await client.multi([
+    // Rule: statement-outlives-incarnation
+    const ofIncarnation: MultiStep[] = [
       { type: 'check', path: incarnationPath(id, incarnation), version: -1 },
+    ]
+    await client.multi([
+      ...ofIncarnation,
       ...checks,
       { type: 'setData', path: leasePath(id), data: JSON.stringify(stated) },
     ])

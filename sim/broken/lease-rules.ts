@@ -43,6 +43,10 @@ export const LEASE_RULES = {
     rule: 'a new incarnation takes over the lease that the earlier one has stated',
     mutant: { change: () => 0, noticed: COVER },
   },
+  'statement-outlives-incarnation': {
+    rule: 'a renewal commits only while its incarnation is registered',
+    mutant: { change: () => [], noticed: { story: 'a late renewal' } },
+  },
   'return-keeps-lease': {
     rule: 'a server stops its local reads before it returns its lease',
     mutant: { change: 'remove', noticed: { story: 'a member that leaves' } },

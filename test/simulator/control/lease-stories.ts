@@ -160,6 +160,24 @@ export const LEASE_STORIES = {
     assert.deepEqual([story.n1.hasLease, story.statedMs], [true, LEASE_MS])
   },
 
+  async 'a late renewal of an earlier incarnation does not shorten the lease of the next one'() {
+    const story = await Story.begin()
+    const { world, manager, n1 } = story
+    manager.process.crash()
+    // What a process has sent before its crash is lost half of the time, so the story repeats.
+    for (let round = 0; round < 4; round++) {
+      n1.readers = 'plain'
+      await story.pass(3_500)
+      world.network.delay('n1', 'coordinator-1', 800_000)
+      await story.pass(200)
+      world.network.delay('n1', 'coordinator-1', 0)
+      story.restart()
+      n1.readers = 'caching'
+      await story.pass(1_000)
+      assert.ok(n1.hasLease)
+    }
+  },
+
   async 'a drop fails if its fence was lifted meanwhile'() {
     const story = await Story.begin()
     story.restart()
