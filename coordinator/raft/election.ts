@@ -156,7 +156,21 @@ export function onPreVoteReply(raft: Raft, from: MemberId, reply: PreVoteReply, 
   if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return
   if (!raft.voters.includes(from)) return
   raft.role.grants.add(from)
-  if (raft.role.grants.size >= quorumOf(raft)) startElection(raft, { transfer: false }, out)
+  if (raft.role.grants.size < quorumOf(raft)) return
+  const extraTicks = distanceTicks(raft)
+  startElection(raft, { transfer: false }, out)
+  raft.electionTimeout += extraTicks
+}
+
+/**
+ * Returns how long a majority has needed to answer our pre-vote or vote request, or 0 if it is near. Its next
+ * answers will take as long, so the wait for them grows by this time. Otherwise members whose round trip
+ * is as long as the election timeout would never have a leader.
+ *
+ * Departs: Raft assumes that a round trip is much shorter than the election timeout (Raft §5.6).
+ */
+function distanceTicks({ electionElapsed, limits }: Raft): number {
+  return electionElapsed > limits.electionTicksMin / 2 ? electionElapsed : 0
 }
 
 function startElection(raft: Raft, { transfer }: { readonly transfer: boolean }, out: RaftOutbox): void {
@@ -214,7 +228,7 @@ function becomeLeader(raft: Raft, out: RaftOutbox): void {
     round: 1,
     snapshotSerial: 0,
     heartbeatElapsed: 0,
-    quorumElapsed: 0,
+    quorumElapsed: 0 - distanceTicks(raft),
     transfer: null,
     reads: { waiting: [], confirming: null },
   }

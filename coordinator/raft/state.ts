@@ -81,6 +81,7 @@ export interface Leader {
   round: number
   snapshotSerial: number
   heartbeatElapsed: number
+  /** Ticks since the last check of the quorum. It begins below 0 if the majority is far away. */
   quorumElapsed: number
   transfer: { readonly to: MemberId; ticks: number } | null
   readonly reads: LeaderReads

@@ -1,0 +1,35 @@
+/** Far is not slow: the election timeout must not discard votes and acks that are under way. */
+import { expect, test } from 'vitest'
+import type { MemberId } from '../../../coordinator/raft/ids.ts'
+import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
+import { Rng } from '../../../sim/kernel/rng.ts'
+import { type Effects, Member } from './member.ts'
+
+const TICK_MS = 50
+
+/** Runs three members that are all this far apart. @returns the terms that had a leader in the last 10 s. */
+function leadersAfterOneMinute(roundTripMs: number, rng: Rng): Set<number | null> {
+  const members = ['a', 'b', 'c'].map((self) => new Member({ self, rng }))
+  const arrivals = new Map<number, { from: MemberId; to: MemberId; message: RaftMessage }[]>()
+  const terms = new Set<number | null>()
+  for (let nowMs = 0; nowMs < 60_000; nowMs += TICK_MS) {
+    const sent: { from: MemberId; to: MemberId; message: RaftMessage }[] = []
+    for (const member of members) {
+      const post = (effects: Effects) => {
+        for (const { to, message } of effects.of('send')) sent.push({ from: member.id, to, message })
+      }
+      post(member.tick())
+      for (const { from, to, message } of arrivals.get(nowMs) ?? [])
+        if (to === member.id) post(member.receive(from, message))
+      post(member.durable())
+    }
+    arrivals.set(nowMs + roundTripMs / 2, sent)
+    if (nowMs >= 50_000) terms.add(members.find(({ raft }) => raft.role.type === 'leader')?.raft.term ?? null)
+  }
+  return terms
+}
+
+test.each([600, 1000])('members that are %i ms apart elect a leader, and keep it', (roundTripMs) => {
+  for (const seed of [1, 2, 3])
+    expect([...leadersAfterOneMinute(roundTripMs, new Rng(seed))]).toEqual([expect.any(Number)])
+})
