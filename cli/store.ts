@@ -41,7 +41,8 @@ export interface StoreArguments extends CredentialsArguments, TlsArguments {
   readonly timeout: string
 }
 
-const CONNECT_MS_MAX = 5_000
+/** The time for connecting, unless `--timeout` is shorter. A long `--timeout` gives half of itself. */
+const CONNECT_MS = 5_000
 
 /** Connects, calls `work`, and closes the connections in any case. */
 export async function withStore<Result>(
@@ -74,7 +75,7 @@ export async function connectStore(args: StoreArguments): Promise<Client> {
       ...credentialsFor(args),
       ...(tls && transport === 'tcp' && { tls }),
       timeoutMs,
-      connectTimeoutMs: Math.min(timeoutMs, CONNECT_MS_MAX),
+      connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_MS), Math.floor(timeoutMs / 2)),
     })
   } catch (error) {
     const { code, message, cause } = error as StoreError

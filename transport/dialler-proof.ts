@@ -69,6 +69,7 @@ export class DiallerProof {
     // is a bug and should end the process.
     void this.#prover.salted(challenge).then((salted) => {
       this.#waitsFor = 'verdict'
+      this.#connection.restartHandshakeTimer() // the verdict takes another round trip
       this.#connection.sendProof(this.#scram.proof(salted))
     })
   }

@@ -7,7 +7,9 @@ import {
   type ConnectionOptions,
   connect,
   credsAuthenticator,
+  ErrorCode,
   type NatsConnection,
+  NatsError,
   nkeyAuthenticator,
   tokenAuthenticator,
   usernamePasswordAuthenticator,
@@ -20,11 +22,13 @@ interface NatsConnectOptions {
   readonly url: string
   /** The name that the broker shows for the connection. */
   readonly name: string
-  /** Timeout of each connection attempt. Default: 2000 ms. */
+  /** Timeout of each round trip that opens a connection. Default: 2000 ms. */
   readonly timeoutMs?: number
 }
 
 const TIMEOUT_MS = 2000
+/** The round trips that open a connection: TCP, the broker's greeting, TLS, and the login. */
+const ROUND_TRIPS = 4
 
 /**
  * Connects to one of the brokers, and reconnects to any of them whenever the connection is lost. Credential
@@ -39,7 +43,6 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
   const settings: ConnectionOptions = {
     servers: [...found.servers],
     name: options.name,
-    timeout: options.timeoutMs ?? TIMEOUT_MS,
     maxReconnectAttempts: -1,
     ignoreAuthErrorAbort: true,
     // The delay before reconnecting is short, so that a broker's restart causes only a short pause. It is
@@ -50,12 +53,26 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
     ...(wantsTls ? { tls: tlsOf(found) } : {}),
   }
   try {
-    return await connect(settings)
+    return await connectNearOrFar(settings, options.timeoutMs ?? TIMEOUT_MS)
   } catch (cause) {
     const said = cause instanceof Error ? cause.message : String(cause)
     const why = said === 'tls' ? 'it offers no TLS, which was asked for' : said
     const message = `transport nats://${found.servers}: no broker (${why}); is it running, and does it admit us?`
     throw new StoreError('CONNECTION_LOST', message, { cause })
+  }
+}
+
+/**
+ * Tries the brokers as near ones, and after a timeout as far ones. The NATS library has one timeout for all
+ * round trips together, and keeps it for reconnections. So a long one from the start would make a node wait
+ * longer for a near broker that has vanished.
+ */
+async function connectNearOrFar(settings: ConnectionOptions, timeoutMs: number): Promise<NatsConnection> {
+  try {
+    return await connect({ ...settings, timeout: timeoutMs })
+  } catch (error) {
+    if (!(error instanceof NatsError) || error.code !== ErrorCode.Timeout) throw error
+    return connect({ ...settings, timeout: ROUND_TRIPS * timeoutMs })
   }
 }
 

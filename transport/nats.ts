@@ -25,7 +25,7 @@ interface NatsOptions {
    * yet. It applies to all peers together, because they share one connection to the broker.
    */
   readonly limits?: Partial<TransportLimits>
-  /** Timeout of each connection attempt. Default: 2000 ms. */
+  /** Timeout of each round trip that opens a connection. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
   /** The protocol versions that this node supports. Default: `VERSIONS`, those of this build. */
   readonly versions?: Versions

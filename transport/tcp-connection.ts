@@ -178,6 +178,11 @@ export class TcpConnection {
     if (!this.#over) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
 
+  /** Gives the next step of the handshake the whole of `helloTimeoutMs`. */
+  restartHandshakeTimer(): void {
+    if (!this.#over) this.#helloTimer.refresh()
+  }
+
   /** Ends the handshake. All later frames are delivered as payloads of this peer. */
   accept(peer: string, principal: Principal): void {
     if (this.#over) return

@@ -25,7 +25,7 @@ export interface TcpOptions {
   readonly events: TransportEvents
   /** Size limits of frames and send queues. Default: `TRANSPORT_LIMITS`. */
   readonly limits?: Partial<TransportLimits>
-  /** Time to connect and get the first answer. Default: 2000. */
+  /** Timeout of each round trip that opens a connection. Default: 2000. */
   readonly connectTimeoutMs?: number
   /**
    * Authenticates this node to the peers that it dials. They must in turn prove that they belong to the

@@ -1,10 +1,13 @@
+import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'nats'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { VERSIONS } from '../../protocol/versions.ts'
 import { openNats } from '../../transport/nats.ts'
+import { connectNats } from '../../transport/nats-connect.ts'
 import { encodeBye, encodeMessage } from '../../transport/nats-envelope.ts'
 import { NatsInbox } from '../../transport/nats-inbox.ts'
 import { parseNatsUrl } from '../../transport/nats-url.ts'
@@ -187,6 +190,25 @@ describe('with a broker of small payloads', () => {
     await Promise.all([n1.close(), n2.close()])
     await broker.start()
   })
+})
+
+test('a broker that has not answered in time gets a second attempt, because it may be far away', async () => {
+  const sockets: Socket[] = []
+  const broker = createServer((socket) => {
+    socket.on('error', () => {})
+    if (sockets.push(socket) === 1) return
+    socket.write('INFO {"version":"2.10.0","max_payload":1024}\r\n')
+    socket.on('data', (chunk) => chunk.includes('PING') && socket.write('PONG\r\n'))
+  })
+  await once(broker.listen(0, '127.0.0.1'), 'listening')
+  const url = `nats://127.0.0.1:${(broker.address() as AddressInfo).port}`
+  try {
+    await (await connectNats({ url, name: 'far', timeoutMs: 1000 })).close()
+    expect(sockets).toHaveLength(2)
+  } finally {
+    for (const socket of sockets) socket.destroy()
+    broker.close()
+  }
 })
 
 test('no broker: a clear refusal', async () => {
