@@ -13,9 +13,10 @@ import { formedChain, READS_PER_REPLICA } from './chain-load.ts'
 const S = 1e6
 const KILLED_S = 15
 /**
- * The session of a dead server expires after this time, the default of `catenary server --session-timeout`.
+ * The figure drops a dead server after this many seconds, so that the stall is visible. A real manager is
+ * faster (docs/PERFORMANCE.md).
  */
-const SESSION_S = 2
+const DROPPED_S = 2
 /** The number of seconds from the kill until the server restarts with an empty disk and asks to join. */
 const RESTARTED_S = 5
 const END_S = 30
@@ -26,14 +27,14 @@ function failAndReturn(world: PaperWorld): void {
   if (server === undefined) throw new RangeError('there is no second server')
   const { scheduler, manager } = world
   scheduler.after(KILLED_S * S, () => world.kill(server.id))
-  scheduler.after((KILLED_S + SESSION_S) * S, () => manager.evict(CHAIN, server.id))
+  scheduler.after((KILLED_S + DROPPED_S) * S, () => manager.evict(CHAIN, server.id))
   scheduler.after((KILLED_S + RESTARTED_S) * S, () => {
     server.start()
     manager.join(CHAIN, server.id)
   })
 }
 
-const STORY = `one server is killed at ${KILLED_S} s, dropped from the chain when its session of ${SESSION_S} s has ended, started anew with an empty disk at ${KILLED_S + RESTARTED_S} s`
+const STORY = `one server is killed at ${KILLED_S} s, dropped from the chain ${DROPPED_S} s later, started anew with an empty disk at ${KILLED_S + RESTARTED_S} s`
 
 /**
  * The factor that makes the simulated machines twenty times slower than the paper's, so that there are fewer
@@ -132,7 +133,7 @@ export function craq12(options: FigureOptions): Figure {
       { name: 'slowest write', ours: worst },
     ],
     remarks: [
-      'We have no numbers of the paper’s figure. A write needs every member, so writes wait until the dead one is dropped: the slowest takes as long as a session, and none is lost.',
+      'We have no numbers of the paper’s figure. A write needs every member, so writes wait until the dead one is dropped: the slowest waits for all of that time, and none is lost.',
       'While the server joins again, writes go on without waiting for it.',
     ],
   })
