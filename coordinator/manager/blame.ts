@@ -14,7 +14,7 @@ import type { ServerId } from '../../protocol/ids.ts'
 import type { Cause } from '../../protocol/probation.ts'
 import { type ChainCase, stateOf } from './chain-case.ts'
 import { accuses, activeMembers, healthOf, isCut, isHung, linkOf } from './evidence.ts'
-import { compareKeys, isLive, type ManagerView, sessionTimeoutOf, validReport } from './view.ts'
+import { compareKeys, isLive, type ManagerView, namesOf, sessionTimeoutOf, validReport } from './view.ts'
 
 /** The evidence against one server. */
 export interface Charge<Who extends Joiner = Member> {
@@ -73,7 +73,7 @@ export function joinerCharge(chain: ChainCase): Charge<Joiner> | null {
   const cut = members.filter((member) => isCut(view, member, who))
   const { hearingMs, longHearingMs } = hearingsOf(chain)
   if (cut.length > 0)
-    return { who, cause: 'unreachable', why: `is cut off from ${names(cut)}`, waitMs: hearingMs }
+    return { who, cause: 'unreachable', why: `is cut off from ${namesOf(cut, ' and ')}`, waitMs: hearingMs }
   const stuck = members.find(
     (member) => suspectOf(chain, member) === who.server || suspectOf(chain, who) === member.server,
   )
@@ -152,7 +152,7 @@ function silenceCharge(
     .sort((a, b) => compareKeys(b.rank, a.rank))
   if (worst === undefined) return null
   const { who, accusers, cut } = worst
-  const why = `is cut off from ${names(cut)}`
+  const why = `is cut off from ${namesOf(cut, ' and ')}`
   const waitMs = hearingFor(chain, members, who, accusers)
   return { who, cause: 'unreachable', why, waitMs }
 }
@@ -191,5 +191,3 @@ function hearingsOf({ view, state }: ChainCase) {
 
 /** Returns the neighbour from which a replica has received nothing for some seconds. */
 const suspectOf = ({ reports, config }: ChainCase, who: Joiner) => validReport(reports, config, who)?.suspects
-
-const names = (servers: readonly Joiner[]) => servers.map(({ server }) => server).join(' and ')

@@ -8,10 +8,7 @@ import { LEASE_MS } from '../../protocol/leases.ts'
 import { type ChainCase, type Change, release, restsOnHungDisks, stateOf, without } from './chain-case.ts'
 import { accuses, activeMembers, isHung } from './evidence.ts'
 import { isLeaseOver } from './fences.ts'
-import { isDraining, isLive, sessionTimeoutOf } from './view.ts'
-
-const names = (members: readonly Member[], separator = ', ') =>
-  members.map(({ server }) => server).join(separator)
+import { isDraining, isLive, namesOf, sessionTimeoutOf } from './view.ts'
 
 /**
  * If all live serving members have been asked to leave, withdraws the request, so that the chain keeps
@@ -22,7 +19,7 @@ export function keepOneStaying({ config, liveServing }: ChainCase): Change | nul
   return {
     step: 'stay',
     members: config.members.map((one) => (liveServing.includes(one) ? { ...one, leaving: false } : one)),
-    reason: `${names(liveServing)} must stay: nobody else serves ${config.chain}`,
+    reason: `${namesOf(liveServing)} must stay: nobody else serves ${config.chain}`,
   }
 }
 
@@ -34,7 +31,7 @@ export function markGone(chain: ChainCase): Change | null {
   return {
     step: 'leave',
     members: config.members.map((member) => (gone.includes(member) ? { ...member, leaving: true } : member)),
-    reason: `${names(gone)} ${whyGone(chain, gone)}: to be dropped from ${config.chain}`,
+    reason: `${namesOf(gone)} ${whyGone(chain, gone)}: to be dropped from ${config.chain}`,
   }
 }
 
@@ -65,7 +62,7 @@ export function dropLeaving(chain: ChainCase): Change | null {
   if (silent.length > 0) {
     if (waitedMs >= LEASE_MS)
       chain.wait(
-        `${config.chain} goes on without ${names(dropped)} once the manager has heard from ${names(silent)}`,
+        `${config.chain} goes on without ${namesOf(dropped)} once the manager has heard from ${namesOf(silent)}`,
       )
     return null
   }
@@ -76,7 +73,7 @@ export function dropLeaving(chain: ChainCase): Change | null {
     step: areGone ? 'drop-gone' : 'drop-left',
     members,
     joining: config.joining && isLive(view, config.joining) ? config.joining : null,
-    reason: `${names(dropped)} ${why}: dropped from ${config.chain}; ${names(members, ' -> ')} remain`,
+    reason: `${namesOf(dropped)} ${why}: dropped from ${config.chain}; ${namesOf(members, ' -> ')} remain`,
   }
 }
 

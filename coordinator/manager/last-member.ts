@@ -2,7 +2,7 @@ import { isUnused, type Joiner, type Member, serversOf, servingMembers } from '.
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { ChainCase, Change } from './chain-case.ts'
 import { isHung } from './evidence.ts'
-import { compareKeys, isLive } from './view.ts'
+import { compareKeys, isLive, namesOf } from './view.ts'
 
 /**
  * Restores a chain that has lost all its serving members, for example in a power cut. No member is removed
@@ -28,7 +28,7 @@ export function comeBack(chain: ChainCase): Change | null {
     .filter(({ registration }) => beginsAnew || mayReturn(chain, registration))
     .sort((a, b) => compareKeys(rank(chain, a), rank(chain, b)))
   if (!best) {
-    const awaited = serving.map(({ server }) => server).join(' or ')
+    const awaited = namesOf(serving, ' or ')
     const empty = back.map(
       ({ registration }) => `${registration.server} is back, but ${whyNot(chain, registration)}`,
     )

@@ -11,7 +11,7 @@ import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/sl
 import { wouldDrag } from './drag.ts'
 import { whyUnfit } from './probation.ts'
 import { groupedBy, siteRank, unplacedCount, zoneOf } from './sites.ts'
-import { compareKeys, isDraining, type ManagerView, type PlannerState } from './view.ts'
+import { compareKeys, isDraining, type ManagerView, namesOf, type PlannerState } from './view.ts'
 
 /**
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
@@ -299,11 +299,10 @@ export function whyNoSpare(search: SpareSearch): string {
   if (sparesFor(search).length > 0) return 'the spare servers are busy with other joins'
   const others = outsiders(search)
   if (others.length === 0) return 'there is no spare server'
-  const named = (servers: readonly ServerRegistration[]) => servers.map(({ server }) => server).join(', ')
   const old = others.filter((server) => isTooOld(search, server))
-  if (old.length > 0) return `the chain uses a newer version of the protocol: upgrade ${named(old)}`
+  if (old.length > 0) return `the chain uses a newer version of the protocol: upgrade ${namesOf(old)}`
   const failed = others.filter((server) => hasRoom(search, server))
-  if (failed.length === 0) return `there is no room on the disk of ${named(others)}`
+  if (failed.length === 0) return `there is no room on the disk of ${namesOf(others)}`
   return failed.map((one) => `${one.server} ${whyKeptOut(search, one)}`).join(', ')
 }
 

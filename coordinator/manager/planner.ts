@@ -39,6 +39,7 @@ import {
   isOutdated,
   type ManagerView,
   type MoveNote,
+  namesOf,
   newestSeen,
   newPlannerState,
   type Plan,
@@ -237,13 +238,11 @@ function planCreation(
   ready: boolean,
   draft: Draft,
 ): void {
-  const holders = [...view.servers.values()]
-    .filter((one) => one.holds[chain] || newestSeen(one, chain) > 0)
-    .map(({ server }) => server)
+  const holders = [...view.servers.values()].filter((one) => one.holds[chain] || newestSeen(one, chain) > 0)
   if (holders.length > 0) {
     // Do not create the chain. A first configuration is safe only on empty servers, but these servers have
     // data of the chain. So the chain existed, and the coordinators have lost its configuration.
-    const reason = `${chain} has no configuration, but ${names(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVER}`
+    const reason = `${chain} has no configuration, but ${namesOf(holders)} ${holders.length > 1 ? 'hold' : 'holds'} data of it: ${RECOVER}`
     draft.waiting.push({ chain, reason })
     return
   }
@@ -257,10 +256,7 @@ function planCreation(
     return
   }
   const config = firstConfig(view, load, index)
-  const reason = `${chain} is created: ${names(
-    config.members.map(({ server }) => server),
-    ' -> ',
-  )}, head first`
+  const reason = `${chain} is created: ${namesOf(config.members, ' -> ')}, head first`
   const proposal: Proposal = { chain, config, expectedVersion: -1, step: 'create', reason }
   checkProposal(view, proposal)
   draft.proposals.push(proposal)
@@ -296,8 +292,7 @@ function planChange(
   if (ahead.length > 0) {
     // Some servers have seen a newer epoch, so our configuration is outdated. Change nothing: the members
     // that it lists may lack recent writes. They would serve stale data, or overwrite the newer data.
-    const who = names(ahead.map(({ server }) => server))
-    const reason = `${config.chain}: ${who} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}`
+    const reason = `${config.chain}: ${namesOf(ahead)} ${ahead.length > 1 ? 'have' : 'has'} seen a newer epoch than the configuration (${config.epoch}): the coordinators have lost changes. ${RECOVER}`
     draft.waiting.push({ chain: config.chain, reason })
     return
   }
@@ -343,5 +338,3 @@ const applied = ({ yielding: _, ...config }: ChainConfig, change: Change): Chain
   members: change.members ?? config.members,
   joining: change.joining === undefined ? config.joining : change.joining,
 })
-
-const names = (ids: readonly string[], separator = ', ') => ids.join(separator)

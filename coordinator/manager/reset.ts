@@ -1,7 +1,7 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { freeSlots } from './placement.ts'
-import { type ChainView, isLive, type ManagerView, newestSeen } from './view.ts'
+import { type ChainView, isLive, type ManagerView, namesOf, newestSeen } from './view.ts'
 
 type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | { readonly refused: string }
 
@@ -36,7 +36,7 @@ export function resetChain(
   const what = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NOTHING of it'
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestSeen(server, chain))
-  const lost = config ? config.members.map(({ server }) => server).join(', ') : 'nobody'
+  const lost = config ? namesOf(config.members) : 'nobody'
   return {
     config: {
       chain,

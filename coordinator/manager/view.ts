@@ -340,6 +340,10 @@ export const droppedBy = ({ chains }: ManagerView, { chain, config }: Proposal):
     )
     .map(({ server }) => server)
 
+/** Lists the ids of these servers, for a message to operators. */
+export const namesOf = (servers: readonly { readonly server: ServerId }[], separator = ', '): string =>
+  servers.map(({ server }) => server).join(separator)
+
 /** The newest epoch of a chain that this server has seen, or 0 if it has seen none. */
 export const newestSeen = ({ holds, seen }: ServerRegistration, chain: ChainId): number =>
   Math.max(holds[chain]?.epoch ?? 0, seen?.[chain] ?? 0)
