@@ -233,7 +233,8 @@ export class Connection extends ClientState implements RedisSession {
     for (;;) {
       if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
       if (reply.length > LIMITS.flushBytes) this.#flush(reply)
-      if (this.#socket.writableLength > LIMITS.outputPauseBytes) return // continues at the socket's `drain` event
+      // The loop continues at the socket's `drain` event.
+      if (this.#socket.writableLength > LIMITS.outputPauseBytes) return
       if (this.queue.isOver) return this.#rest()
       if (this.pipeline.hasMore) continue
       const args = this.#held ?? this.#next()
