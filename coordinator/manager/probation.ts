@@ -9,6 +9,7 @@ import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { Cause, Probation } from '../../protocol/probation.ts'
 import { demotesSlow, wouldDrag } from './drag.ts'
 import { activeMembers, isCut, isHung, isStalled } from './evidence.ts'
+import type { PlannerLimits } from './limits.ts'
 import {
   type ChainNote,
   isDraining,
@@ -19,6 +20,9 @@ import {
 
 /** Slowness never leaves a chain with fewer serving members than this. */
 export const SERVING_MIN = 2
+
+/** The evidence of a demotion is cut to this many characters, because all records must fit into one znode. */
+const WHY_LENGTH_MAX = 400
 
 const keyOf = (chain: ChainId, server: ServerId) => `${chain}/${server}`
 
@@ -33,9 +37,16 @@ export function beginProbation(
   // If the last probation still runs, this is the same demotion again, because its write has failed.
   const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)
   const firstMs = demotion.cause === 'slow' ? limits.slowProbationMs : limits.probationMs
-  const lengthMs = Math.min(limits.probationMaxMs, Math.max(firstMs, doubledMs))
-  probations.set(key, timed(view, { ...demotion, lengthMs, isOver: false }))
+  const lengthMs = Math.max(firstMs, doubledMs)
+  probations.set(key, timed(view, bounded(limits, { ...demotion, lengthMs, isOver: false })))
 }
+
+/** Applies the limits to a new record, or to a stored one, which anybody may have written. */
+const bounded = ({ probationMaxMs }: PlannerLimits, record: Probation): Probation => ({
+  ...record,
+  why: record.why.slice(0, WHY_LENGTH_MAX),
+  lengthMs: Math.min(record.lengthMs, probationMaxMs),
+})
 
 const timed = ({ nowMs }: ManagerView, record: Probation): TimedProbation => ({
   record,
@@ -49,7 +60,7 @@ export function observeProbations(view: ManagerView, state: PlannerState): void 
   const { probations, limits } = state
   if (!state.hasReadProbations)
     for (const record of view.probations ?? [])
-      probations.set(keyOf(record.chain, record.server), timed(view, record))
+      probations.set(keyOf(record.chain, record.server), timed(view, bounded(limits, record)))
   state.hasReadProbations = true
   for (const [key, probation] of probations) {
     const { record, sinceMs } = probation

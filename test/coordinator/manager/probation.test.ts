@@ -47,6 +47,16 @@ describe('probation', () => {
     expect(first({ ...short, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
+  test('keeps its limits, whatever the znode holds', () => {
+    const stored = probationsFromJson(
+      JSON.stringify([
+        { chain: 'c0', server: 'n3', cause: 'slow', why: 'x'.repeat(5_000), lengthMs: 1e15, isOver: false },
+      ]),
+    )
+    const { probations } = plan(view({ ...short, probations: stored }))
+    expect(probations).toMatchObject([{ why: 'x'.repeat(400), lengthMs: 1_800_000 }])
+  })
+
   test('does not hold while the chain commits nothing', () => {
     const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
     expect(next({ ...short, health: hung }, afterSlowness())).toBe('join: n1 n2 +n3')
