@@ -6,11 +6,13 @@ import { type ChainZnode, readChain } from '../coordinator/manager-process/chain
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { type ClusterOptions, membersWanted, type ServerRegistration } from '../protocol/cluster.ts'
 import { asChainId } from '../protocol/ids.ts'
+import type { Probation } from '../protocol/probation.ts'
 import {
   clusterOptionsFromJson,
   notesFromJson,
   ordersFromData,
   PATHS,
+  probationsFromJson,
   registrationFromJson,
   serverPath,
   slotOrderFromJson,
@@ -32,6 +34,8 @@ export interface ClusterTree {
   readonly orders: Orders
   /** The chain manager's explanations of what each chain is waiting for. */
   readonly notes: readonly ChainNote[]
+  /** The last demotion of each server from each chain. */
+  readonly probations: readonly Probation[]
 }
 
 /** @throws if the coordinators have no cluster. */
@@ -72,6 +76,7 @@ export async function readClusterTree(client: CoordinatorClient): Promise<Cluste
     drains,
     orders: ordersFromData(orders),
     notes: notes === null ? [] : notesFromJson(notes),
+    probations: probationsFromJson((await textAt(client, PATHS.probations)) ?? ''),
   }
 }
 

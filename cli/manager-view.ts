@@ -6,11 +6,19 @@ import type { ClusterTree } from './cluster-tree.ts'
  * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it
  * will do. The view lacks short-lived data, such as the replicas' reports.
  */
-export const managerView = ({ options, servers, chains, drains, orders }: ClusterTree): ManagerView => ({
+export const managerView = ({
+  options,
+  servers,
+  chains,
+  drains,
+  orders,
+  probations,
+}: ClusterTree): ManagerView => ({
   nowMs: asMillis(0),
   electedAtMs: asMillis(0),
   options,
   orders,
+  probations,
   fences: new Map(),
   servers: new Map([...servers].map(([id, server]) => [asServerId(id), server])),
   chains: new Map(

@@ -7,7 +7,7 @@ import { rangesText, rangesWithout, type SlotRange, sumOver } from '../protocol/
 import { bytesText } from '../runtime/number-text.ts'
 import { readClusterTree } from './cluster-tree.ts'
 import { say, table } from './output.ts'
-import { chainsUnderWay, checkSlotsMayMove } from './scale-chains.ts'
+import { checkSlotsMayMove, ordersUnderWay } from './scale-chains.ts'
 import { bytesOfSlots, loadOfSlots } from './slot-usage.ts'
 import { waitFor } from './wait-for.ts'
 
@@ -41,6 +41,6 @@ export async function rebalanceSlots(
   if (args.plan) return
   await client.multi(moves.map(slotOrderStep))
   if (!args.wait) return say('the manager does it; `catenary slots list` shows how far it is')
-  await waitFor(client, chainsUnderWay, 'The manager goes on by itself')
+  await waitFor(client, ordersUnderWay(), 'The manager goes on by itself')
   say('the slots have moved')
 }

@@ -10,7 +10,7 @@ import { orderChains } from '../coordinator/manager-process/chain-orders.ts'
 import { OPEN_ACL } from '../coordinator/znodes/acl.ts'
 import { isWanted } from '../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
-import { SLOT_COUNT } from '../protocol/slots.ts'
+import { rangesText, rangesWithout, SLOT_COUNT } from '../protocol/slots.ts'
 import { PACKET_BYTES_MAX } from '../protocol/zookeeper/frames.ts'
 import { encodeRequest } from '../protocol/zookeeper/packets.ts'
 import type { Acl } from '../protocol/zookeeper/records.ts'
@@ -86,4 +86,22 @@ export function chainsUnderWay({ options, chains, slotOrders, notes }: ClusterTr
   if (late.length === 0) return null
   const why = notes.filter(({ chain }) => late.includes(chain)).map(({ reason }) => `; ${reason}`)
   return `${late.join(', ')} will ${growing.length > 0 ? 'get more slots' : 'be removed'}${why.join('')}`
+}
+
+/**
+ * Returns a function for `waitFor` that waits for the orders to move slots that it sees at its first call.
+ * That function throws if the orders have ended although slots have not arrived, as after `slots cancel`.
+ */
+export function ordersUnderWay(): (tree: ClusterTree) => string | null {
+  let orders: ClusterTree['slotOrders'] | null = null
+  return (tree) => {
+    orders ??= tree.slotOrders
+    const story = chainsUnderWay(tree)
+    if (story !== null) return story
+    for (const { to, slots } of orders) {
+      const left = rangesWithout(slots, tree.chains.find(({ chain }) => chain === to)?.config?.slots ?? [])
+      if (left.length > 0) throw new Error(`the order was cancelled: ${to} lacks slots ${rangesText(left)}`)
+    }
+    return null
+  }
 }

@@ -11,7 +11,7 @@ import { accessOf, ensembleOptions, withEnsemble } from '../ensemble.ts'
 import { flag, number, text } from '../option-kinds.ts'
 import { note, say } from '../output.ts'
 import { checkPlacement } from '../placement.ts'
-import { chainsUnderWay, orderChainCount } from '../scale-chains.ts'
+import { orderChainCount, ordersUnderWay } from '../scale-chains.ts'
 import { waitFor } from '../wait-for.ts'
 import { refuseWeaker, yesOption } from '../weaker.ts'
 
@@ -68,7 +68,7 @@ async function scaleChains(
   say(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) note(COMMON_TAG)
   if (!wait) return say('the manager does it; `catenary slots list` shows how far it is')
-  await waitFor(client, chainsUnderWay, 'The manager goes on by itself')
+  await waitFor(client, ordersUnderWay(), 'The manager goes on by itself')
   say(`the cluster has ${counted}`)
 }
 

@@ -12,6 +12,7 @@ import { type ChainConfig, type Member, serversOf } from '../../protocol/chain-c
 import { isWanted, membersWanted } from '../../protocol/cluster.ts'
 import { asIncarnation, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { Load, sparesFor, strainOf } from './placement.ts'
+import { observeProbations } from './probation.ts'
 import { isInSiteOrder, zoneOf } from './sites.ts'
 import {
   type ChainView,
@@ -155,9 +156,11 @@ export function isSteady(view: ManagerView, { config }: Pick<ChainView, 'config'
 export function allMoves(view: ManagerView): Move[] {
   const chains = new Map(view.chains)
   const moves: Move[] = []
+  const state = newPlannerState()
+  observeProbations(view, state)
   for (;;) {
     const now = { ...view, chains }
-    const move = nextMove(now, newPlannerState(), Load.of(now))
+    const move = nextMove(now, state, Load.of(now))
     const chain = move === null ? undefined : chains.get(move.chain)
     if (move === null || !chain?.config) return moves
     chains.set(move.chain, { ...chain, config: afterMove(chain.config, move) })

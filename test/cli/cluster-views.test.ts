@@ -8,6 +8,7 @@ import { planText } from '../../cli/commands/rebalance.ts'
 import { outOfShape, withReplicas } from '../../cli/commands/scale.ts'
 import { notYetDurable, settingsText } from '../../cli/commands/settings.ts'
 import { ChildrenStory, DataStory } from '../../cli/commands/znode/watch.ts'
+import { ordersUnderWay } from '../../cli/scale-chains.ts'
 import { timeoutRemarks } from '../../cli/session-timeouts.ts'
 import { refuseWeaker, whatGetsWeaker } from '../../cli/weaker.ts'
 import type { ServerStatus } from '../../client/index.ts'
@@ -177,6 +178,7 @@ function tree(members: readonly Member[], servers: readonly ServerRegistration[]
     drains: [],
     orders: NO_ORDERS,
     notes: [],
+    probations: [],
   }
 }
 
@@ -198,7 +200,21 @@ describe('what drain and add wait for', () => {
       /not serving/,
     )
     expect(notYetMember(tree([member('n1')], []), 'n2')).toMatch(/not registered/)
+    const notes = [{ chain: asChainId('c0'), reason: 'n2 is on probation' }]
+    expect(notYetMember({ ...tree([member('n1')], servers), notes }, 'n2')).toMatch(/; n2 is on probation$/)
   })
+})
+
+test('scale and rebalance wait until the slots have arrived, and fail if their orders are cancelled', () => {
+  const idle = tree([member('n1')], [])
+  const waitingFor = (to: string) => {
+    const underWay = ordersUnderWay()
+    const slotOrders = [{ name: 'order-1', to: asChainId(to), slots: [[0, 99] as const] }]
+    expect(underWay({ ...idle, slotOrders })).toBe(`${to} will get more slots`)
+    return underWay
+  }
+  expect(waitingFor('c0')(idle)).toBeNull()
+  expect(() => waitingFor('c1')(idle)).toThrow('the order was cancelled: c1 lacks slots 0-99')
 })
 
 describe('scale', () => {
@@ -270,6 +286,18 @@ describe('rebalance', () => {
     expect(plan).toBe('1. n3 joins c0, and n1 leaves it: then its members use more zones')
     const short = planText(tree([member('n1')], servers.slice(0, 1)))
     expect(short).toMatch(/^nothing is moved before all chains are well: c0: n1 \(2 are wanted\)/)
+  })
+
+  test('shows no move to a server that is on probation', () => {
+    const servers = ['n1', 'n2', 'n3'].map((id, i) => ({ ...registration(id), zone: i < 2 ? 'a' : 'b' }))
+    const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '', lengthMs: 10_000 }
+    const planOf = (isOver: boolean) =>
+      planText({
+        ...tree([member('n1'), member('n2')], servers),
+        probations: [{ ...demotion, cause: 'slow', isOver }],
+      })
+    expect(planOf(false)).toMatch(/^nothing to move/)
+    expect(planOf(true)).toMatch(/^1. n3 joins c0/)
   })
 
   test('moves a head without a spare', () => {

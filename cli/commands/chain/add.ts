@@ -74,7 +74,7 @@ export function notYetMember(tree: ClusterTree, server: string): string | null {
   const incomplete = incompleteChains(tree)
   if (chains.length === 0 && incomplete.length === 0) return null
   const stories = chains.map(({ chain, members, joining }) => `${chain}: ${membersText(members, joining)}`)
-  return stories.length > 0
-    ? stories.join('; ')
-    : `${server} is in no chain yet; members are missing in ${incomplete.join(', ')}`
+  if (stories.length > 0) return stories.join('; ')
+  const why = tree.notes.filter(({ chain }) => incomplete.includes(chain)).map(({ reason }) => `; ${reason}`)
+  return `${server} is in no chain yet; members are missing in ${incomplete.join(', ')}${why.join('')}`
 }
