@@ -66,7 +66,7 @@ function findDragging(
   if (members.length > 1 && withMs >= limits.dragMs) {
     for (const member of [...members].reverse()) {
       const others = members.filter((other) => other !== member)
-      const slowdown = { withMs, withoutMs: delayOf(view, others) }
+      const slowdown = slowdownOf(view, withMs, others)
       if (isDrag(limits, slowdown)) return { server: member.server, slowdown }
     }
   }
@@ -88,12 +88,22 @@ export function wouldDrag(
   spare: Joiner,
 ): boolean {
   if (!demotesSlow(view) || members.length === 0) return false
-  const inChain = { withMs: delayOf(view, [...members, spare]), withoutMs: delayOf(view, members) }
+  const inChain = slowdownOf(view, delayOf(view, [...members, spare]), members)
   const inBestPair = {
     withMs: Math.min(...members.map((member) => delayOf(view, [member, spare]))),
     withoutMs: Math.min(...members.map((member) => delayOf(view, [member]))),
   }
   return isDrag(limits, inChain) || isDrag(limits, inBestPair)
+}
+
+/**
+ * Compares the delay of a chain with that of the members that would remain. Their normal distances count on
+ * both sides, because a demotion does not shorten them. So a chain across sites keeps a member whose delay is
+ * small beside the distance.
+ */
+function slowdownOf(view: ManagerView, delayMs: number, remaining: readonly Joiner[]): Slowdown {
+  const distanceMs = sumOverLinks(remaining, (a, b) => distanceOf(view, a, b))
+  return { withMs: distanceMs + delayMs, withoutMs: distanceMs + delayOf(view, remaining) }
 }
 
 /** The factor keeps all members in a chain whose members are all slow. */
@@ -104,13 +114,17 @@ const isDrag = ({ dragMs, dragFactor }: PlannerLimits, { withMs, withoutMs }: Sl
  * Estimates what these servers add to a write. They sync at the same time, and their links follow each other.
  */
 function delayOf(view: ManagerView, servers: readonly Joiner[]): number {
-  let [slowestMs, linksMs] = [0, 0]
+  const slowestMs = Math.max(0, ...servers.map(({ server }) => ownDelayOf(view, server)))
+  return slowestMs + sumOverLinks(servers, (a, b) => linkDelayOf(view, a, b))
+}
+
+function sumOverLinks(servers: readonly Joiner[], msOf: (a: ServerId, b: ServerId) => number): number {
+  let sum = 0
   for (const [i, { server }] of servers.entries()) {
-    slowestMs = Math.max(slowestMs, ownDelayOf(view, server))
     const next = servers[i + 1]
-    if (next !== undefined) linksMs += linkDelayOf(view, server, next.server)
+    if (next !== undefined) sum += msOf(server, next.server)
   }
-  return slowestMs + linksMs
+  return sum
 }
 
 /**
@@ -148,7 +162,7 @@ function distanceOf(view: ManagerView, a: ServerId, b: ServerId): number {
     if (site !== here && site !== there) return []
     return measured(view, server, site === here ? b : a, 'roundTripMs') ?? []
   })
-  return Math.min(...trips)
+  return trips.length === 0 ? 0 : Math.min(...trips)
 }
 
 /** Returns the lesser of the measurements at both ends of a working link, or null if there is none. */

@@ -104,6 +104,12 @@ describe('a tail that is 400 ms away', () => {
     expect(first({ servers: at('aabb'), chain, health: [...away(80), neighbour] })).toMatch(/n3-/)
   })
 
+  test('keeps a member in the chain whose own delay is small beside that distance', () => {
+    const withSyncs = (syncMs: number) => [slowDisk('n1', syncMs), ...away(400).slice(1)]
+    expect(first({ servers: at('aab'), chain, health: withSyncs(1_100) })).toMatch(/^nothing/)
+    expect(first({ servers: at('aab'), chain, health: withSyncs(1_300) })).toMatch(/demote: n1- n2 n3/)
+  })
+
   test('without sites, stays only if it has always been that far', () => {
     expect(first({ servers: three, chain, health: away(400) })).toMatch(/^nothing/)
     expect(first({ servers: three, chain, health: away(1) })).toMatch(/demote: n1 n2 n3-/)
