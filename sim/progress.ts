@@ -18,10 +18,13 @@ import { SimClient } from './client/sim-client.ts'
 import { moveLimits, type SimCluster } from './cluster.ts'
 import { mustSoon } from './finish.ts'
 
-/**
- * The bound of the check, in virtual seconds. It allows for the slowest networks and settings of any seed.
- */
+/** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
 const PROGRESS_WITHIN_S = 30
+/**
+ * The bound grows by this many round trips. A manager that takes over sends dozens of requests in a row, and
+ * each takes several hops.
+ */
+const PROGRESS_ROUND_TRIPS = 200
 const WRITE_EVERY_MS = 1_000
 /** The number of keys that are tried to find one of a chain. A chain with too few slots is not checked. */
 const KEYS_TRIED = 200
@@ -40,16 +43,18 @@ interface Demand {
  * that are moving away get more time, because the manager may first have to take a stalled handover back.
  */
 export async function demandProgress(cluster: SimCluster): Promise<void> {
+  const roundTripS = (2 * cluster.network.model.latencyUs[1]) / 1e6
+  const withinS = PROGRESS_WITHIN_S + Math.floor(PROGRESS_ROUND_TRIPS * roundTripS)
   await demand(cluster, {
     client: 'progress-client',
-    withinS: PROGRESS_WITHIN_S,
+    withinS,
     slotsOf: ({ slots, moving }) => rangesWithout(slots, moving?.slots ?? []),
   })
   const moving = joinRanges(cluster.chains.flatMap((chain) => cluster.config(chain)?.moving?.slots ?? []))
   const longestHandoverMs = moveLimits(cluster.shape.pace).handoverDeadlineMs * 2 ** DOUBLINGS_MAX
   await demand(cluster, {
     client: 'progress-client-2',
-    withinS: PROGRESS_WITHIN_S + longestHandoverMs / 1000,
+    withinS: withinS + longestHandoverMs / 1000,
     slotsOf: ({ slots }) => commonRanges(slots, moving),
   })
 }
