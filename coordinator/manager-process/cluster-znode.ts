@@ -44,22 +44,18 @@ export async function createCluster(client: CoordinatorClient, options: ClusterO
   }
 }
 
-/** Creates the parents of the znodes that servers and managers write. */
+/**
+ * Creates the parents of the znodes that servers and managers write. If they exist, it takes one round trip
+ * and writes nothing, because every manager does this before it can be elected.
+ */
 export async function ensureFolders(client: CoordinatorClient): Promise<void> {
   const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } = PATHS
-  for (const path of [
-    servers,
-    incarnations,
-    leases,
-    fences,
-    health,
-    chains,
-    manager,
-    drain,
-    orders,
-    slotOrders,
-  ])
-    await client.ensurePath(path)
+  const folders = [servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders]
+  await Promise.all(
+    folders.map(async (path) => {
+      if ((await client.exists(path)) === null) await client.ensurePath(path)
+    }),
+  )
 }
 
 /**
