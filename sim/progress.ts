@@ -21,8 +21,8 @@ import { mustSoon } from './finish.ts'
 /** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
 const PROGRESS_WITHIN_S = 30
 /**
- * The bound grows by this many round trips. A manager that takes over sends dozens of requests in a row, and
- * each takes several hops.
+ * The bound grows by this many round trips, each with a sync. A manager that takes over sends dozens of
+ * requests in a row, and each takes several hops.
  */
 const PROGRESS_ROUND_TRIPS = 200
 const WRITE_EVERY_MS = 1_000
@@ -43,7 +43,8 @@ interface Demand {
  * that are moving away get more time, because the manager may first have to take a stalled handover back.
  */
 export async function demandProgress(cluster: SimCluster): Promise<void> {
-  const roundTripS = (2 * cluster.network.model.latencyUs[1]) / 1e6
+  const syncUs = Math.max(...cluster.coordinators.map(({ disk }) => disk.model.fsyncUs[1]))
+  const roundTripS = (2 * cluster.network.model.latencyUs[1] + syncUs) / 1e6
   const withinS = PROGRESS_WITHIN_S + Math.floor(PROGRESS_ROUND_TRIPS * roundTripS)
   await demand(cluster, {
     client: 'progress-client',
