@@ -240,7 +240,6 @@ export class ManagerLoop implements Manager {
 
   async #round(): Promise<Until> {
     this.#pace.isUrgent = false
-    this.#pace.wakeAtMs = Number.POSITIVE_INFINITY
     this.#term ??= this.#newTerm()
     const term = this.#term
     const cluster = term.isClusterStale ? await this.#findCluster(term) : term.cluster

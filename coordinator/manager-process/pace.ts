@@ -13,7 +13,7 @@ export class Pace {
    * after a fence was raised. The manager then plans without the `GATHER_MS` delay.
    */
   isUrgent = false
-  /** The time at which the manager plans at the latest, because a lease ends then. */
+  /** The time at which the manager plans at the latest, because a lease ends then. It counts once. */
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #timers: Timers
   #isStopped = false
@@ -46,6 +46,7 @@ export class Pace {
   async untilNextRound(ms: number): Promise<void> {
     const nowMs = this.#timers.nowMs()
     const leftMs = Math.max(0, Math.ceil(this.wakeAtMs - nowMs))
+    this.wakeAtMs = Number.POSITIVE_INFINITY
     const gatheredMs = nowMs + Math.min(this.isUrgent ? 0 : GATHER_MS, leftMs)
     if (!this.#isWoken) await this.#untilWoken(Math.min(ms, leftMs))
     await this.pause(gatheredMs - this.#timers.nowMs())

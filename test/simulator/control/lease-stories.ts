@@ -188,6 +188,18 @@ export const LEASE_STORIES = {
     await story.msUntil(story.isDropped)
   },
 
+  async 'a manager that loses its connection during the wait for a lease rests'() {
+    const story = await Story.begin()
+    const { world } = story
+    story.restart()
+    await story.msUntil(story.isFenced)
+    await story.pass(100)
+    world.processOf('coordinator-1').crash()
+    const before = world.scheduler.count
+    await world.seconds(0.3)
+    assert.ok(world.scheduler.count - before < 1_000, `${world.scheduler.count - before} events`)
+  },
+
   async 'a member that stops returns its lease, and is dropped without a wait'() {
     const story = await Story.begin()
     story.n1.process.run(() => story.n1.membership?.stop())
