@@ -53,28 +53,47 @@ export function observeDrag(view: ManagerView, state: PlannerState, config: Chai
 const patienceMs = (limits: PlannerLimits, { withMs, withoutMs }: Slowdown): number =>
   Math.max(limits.dragPatienceMinMs, (limits.dragPatienceMaxMs * limits.dragMs) / (withMs - withoutMs))
 
-/**
- * Returns the server that drags the chain now. If a slow link makes both its ends drag, it is the successor.
- */
-function findDragging(
-  view: ManagerView,
-  limits: PlannerLimits,
-  config: ChainConfig,
-): { readonly server: ServerId; readonly slowdown: Slowdown } | null {
+interface Dragging {
+  readonly server: ServerId
+  readonly slowdown: Slowdown
+}
+
+/** Returns the member or joiner that drags the chain now. */
+function findDragging(view: ManagerView, limits: PlannerLimits, config: ChainConfig): Dragging | null {
   const members = activeMembers(view, config)
-  const withMs = delayOf(view, members)
-  if (members.length > 1 && withMs >= limits.dragMs) {
-    for (const member of [...members].reverse()) {
-      const others = members.filter((other) => other !== member)
-      const slowdown = slowdownOf(view, withMs, others)
-      if (isDrag(limits, slowdown)) return { server: member.server, slowdown }
-    }
-  }
-  if (config.joining === null) return null
+  const member = draggingAmong(view, limits, members)
+  if (member !== null || config.joining === null) return member
   // The copying of the data loads a joiner's disk and links, so only the lag of its event loop counts.
   const { server } = config.joining
-  const slowdown = { withMs: healthOf(view, server)?.lagMs ?? 0, withoutMs: withMs }
+  const slowdown = { withMs: healthOf(view, server)?.lagMs ?? 0, withoutMs: delayOf(view, members) }
   return isDrag(limits, slowdown) ? { server, slowdown } : null
+}
+
+/** Returns the member that drags. If a slow link makes both its ends drag, it is the successor. */
+function draggingAmong(
+  view: ManagerView,
+  limits: PlannerLimits,
+  members: readonly Joiner[],
+): Dragging | null {
+  const withMs = delayOf(view, members)
+  if (members.length < 2 || withMs < limits.dragMs) return null
+  for (const member of [...members].reverse()) {
+    const others = members.filter((other) => other !== member)
+    const slowdown = slowdownOf(view, withMs, others)
+    if (isDrag(limits, slowdown)) return { server: member.server, slowdown }
+  }
+  return null
+}
+
+/** Whether one of the members would be demoted once the spare serves beside them. */
+export function wouldRelieve(
+  view: ManagerView,
+  limits: PlannerLimits,
+  members: readonly Joiner[],
+  spare: Joiner,
+): boolean {
+  const dragging = draggingAmong(view, limits, [...members, spare])
+  return dragging !== null && dragging.server !== spare.server
 }
 
 /**

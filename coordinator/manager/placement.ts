@@ -8,7 +8,8 @@ import {
 import { membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
-import { wouldDrag } from './drag.ts'
+import { wouldDrag, wouldRelieve } from './drag.ts'
+import { activeMembers } from './evidence.ts'
 import { whyUnfit } from './probation.ts'
 import { groupedBy, siteRank, unplacedCount, zoneOf } from './sites.ts'
 import { compareKeys, isDraining, type ManagerView, namesOf, type PlannerState } from './view.ts'
@@ -288,10 +289,26 @@ const isTooOld = ({ config }: SpareSearch, server: ServerRegistration) =>
   protocolVersionOf(server) < protocolVersionOf(config)
 
 /** Returns why a server may not join this chain for the time being, or null if it may. */
-function whyKeptOut({ view, state, config }: SpareSearch, server: ServerRegistration): string | null {
+function whyKeptOut(search: SpareSearch, server: ServerRegistration): string | null {
+  const { view, state, config } = search
   if (state.backoffs.has(`${config.chain}/${server.server}`)) return 'could not join, and will be tried again'
   const unfit = whyUnfit(view, state, config, server)
-  return unfit === 'hung' ? 'has a hung disk' : unfit && `is ${unfit}`
+  if (unfit !== null) return unfit === 'hung' ? 'has a hung disk' : `is ${unfit}`
+  return joinsInVain(search, server) ? 'would not make the chain much faster' : null
+}
+
+/**
+ * Whether the chain wants a spare only to replace a slow member, and would not demote any member beside this
+ * spare. The spare would then leave as a surplus member, and join again without end.
+ */
+function joinsInVain({ view, state, config }: SpareSearch, spare: ServerRegistration): boolean {
+  const drags = state.drags.get(config.chain)
+  const members = activeMembers(view, config).filter(({ server }) => !isDraining(view, server))
+  const isFull = members.length >= membersWanted(view.options, config.chain)
+  if (!isFull || !members.some(({ server }) => drags?.get(server)?.isProven)) return false
+  const servers = serversOf(members)
+  const fitsPlacement = unplacedCount(view, [...servers, spare.server]) < unplacedCount(view, servers)
+  return !fitsPlacement && !wouldRelieve(view, state.limits, members, spare)
 }
 
 /** Explains to operators why `chooseSpare` found no server. */

@@ -80,6 +80,13 @@ describe('a slow member', () => {
     expect(first({ ...withSpare, chain, nowMs: 103_000 }, state)).toMatch(/demote: n1- n2 n3/)
   })
 
+  test('in a chain of two, no spare joins that would leave again as surplus', () => {
+    const far = { roundTripMs: 300, shortestMs: 300 }
+    const reports = [health('n1', { n2: { roundTripMs: 200 } }), health('n3', { n1: far, n2: far })]
+    const sketch = { servers: three, factor: 2, health: reports, chain: config(5, 'n1 n2') }
+    expect(first(sketch)).toMatch(/^nothing.*n3 would not make the chain much faster/)
+  })
+
   test('a starved joiner makes room for another, but the syncs of its copying do not count', () => {
     const sketch = { servers: four, chain: config(5, 'n1 n2', 'n3') }
     expect(first({ ...sketch, health: [health('n3', {}, { lagMs: 190 })] })).toMatch(/cancel-join: n1 n2/)
