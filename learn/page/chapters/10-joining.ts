@@ -13,10 +13,10 @@ const story = [
   put(8000, 'client-1', 'x', '2'),
   restart(10_000, 'n3'),
   slowLink(10_000, 'n2', 'n3', 20),
-  ...COORDINATORS.flatMap((each) => [slowLink(11_500, each, 'n1', 75), slowLink(11_500, each, 'n2', 75)]),
-  slowLink(11_900, 'n3', 'n2', 75),
-  put(12_550, 'client-1', 'x', '3'),
-  get(12_800, 'client-2', 'x', 'n3'),
+  ...COORDINATORS.flatMap((each) => [slowLink(11_320, each, 'n1', 75), slowLink(11_320, each, 'n2', 75)]),
+  slowLink(11_720, 'n3', 'n2', 75),
+  put(12_370, 'client-1', 'x', '3'),
+  get(12_620, 'client-2', 'x', 'n3'),
   get(18_000, 'client-2', 'x', 'n3'),
 ]
 

@@ -15,7 +15,7 @@ const story = [
   at(6150, { type: 'blackout' }),
   ...COORDINATORS.map((coordinator) => restart(7000, coordinator)),
   ...['n1', 'n2', 'n3'].map((server) => restart(7000, server)),
-  get(18_000, 'client-2', 'x'),
+  get(13_000, 'client-2', 'x'),
 ]
 
 export const POWER_CUTS: Chapter = {
@@ -40,7 +40,7 @@ export const POWER_CUTS: Chapter = {
       options: { ...SLOW_DISKS, durability: 'memory' },
       actions: story,
       fromMs: BEGIN_MS + 5900,
-      untilMs: BEGIN_MS + 23_000,
+      untilMs: BEGIN_MS + 16_000,
       expect: { verdict: 'not-linearizable' },
       stops: [
         stop(
@@ -129,7 +129,7 @@ export const POWER_CUTS: Chapter = {
       options: SLOW_DISKS,
       actions: story,
       fromMs: BEGIN_MS + 5900,
-      untilMs: BEGIN_MS + 23_000,
+      untilMs: BEGIN_MS + 16_000,
       stops: [
         stop(
           'x is 1 on every disk. In this run, the tail commits a write only when all disks have it.',

@@ -10,7 +10,8 @@ test('a server repeats its reports to coordinators that come back with an old co
   await world.must('a chain', () => world.chain() === 'n1 n2')
   const coordinator = world.at('coordinator-1')
   const copies: (() => void)[] = []
-  world.startServer('n3').onConfig = ({ joining }) => {
+  const n3 = world.startServer('n3')
+  n3.onConfig = ({ joining }) => {
     if (joining === null || copies.length > 0) return
     copies.push(coordinator.copy())
     manager.process.crash()
@@ -23,5 +24,8 @@ test('a server repeats its reports to coordinators that come back with an old co
   coordinator.start()
   manager.start()
   await world.seconds(20)
-  expect(world.chain()).toBe('n1 n2 n3')
+  // Another server may have seen too much of the lost history, and joined again. n3 must keep its session,
+  // because a new one reports anew in any case.
+  expect(world.chain().split(' ').sort()).toEqual(['n1', 'n2', 'n3'])
+  expect(n3.lostSessions).toBe(0)
 })
