@@ -3,6 +3,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import { type FaultTarget, presentChain } from '../cluster-faults.ts'
 import type { ClusterView } from '../observer/view.ts'
+import { sameIncarnation } from '../rules/configurations.ts'
 import type { Target } from './plan.ts'
 
 /**
@@ -85,8 +86,8 @@ function memberAt(
  *   it, would get its lease back.
  * - An absent server may be the only one with the newest data.
  *
- * A server counts as present if it is connected with a live session. The coordinators' tree is not enough,
- * because it may be stale.
+ * A server counts as present if it is connected with a live session, and has heard of its drops. A session
+ * alone is not enough, because a frozen member is dropped before its session ends.
  */
 export function allServersAreThere(cluster: FaultTarget): boolean {
   const { view } = cluster
@@ -96,8 +97,14 @@ export function allServersAreThere(cluster: FaultTarget): boolean {
     (server) =>
       cluster.process(server.name)?.alive === true &&
       newest?.nodes.has(`${PATHS.servers}/${server.name}`) === true &&
-      server.hearsCoordinators === true,
+      server.hearsCoordinators === true &&
+      ![...(server.replicas?.values() ?? [])].some((replica) => hasMissedItsDrop(cluster, replica)),
   )
+}
+
+function hasMissedItsDrop(cluster: FaultTarget, { chain, serving, self, incarnation }: Replica): boolean {
+  const config = cluster.config(chain)
+  return serving && config !== null && sameIncarnation(config, { server: self, incarnation }) === null
 }
 
 /**
