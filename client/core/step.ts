@@ -66,6 +66,8 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
     case 'slept':
       state.sleptAtMs = event.nowMs
       returnAll(state, out)
+      // The next key from a replica would share that replica's old expiry time, which is now too late.
+      state.delegations.clear()
       break
     case 'close':
       onClose(state, out)

@@ -123,6 +123,11 @@ const REGRESSIONS: readonly Regression[] = [
     found: 'RANDOMKEY failed with the error of a scan when slots left its server, instead of TRYAGAIN',
     cured: 'redis/keyspace.ts (chainsOf)',
   },
+  {
+    run: { seed: 3_612_001_629 },
+    found: 'after a suspension, a client cached a new key until the end of a delegation from before it',
+    cured: 'client/core/step.ts; test/client/core/cached-reads.test.ts',
+  },
 ]
 
 describe('what once failed', () => {

@@ -214,6 +214,22 @@ describe('a client that caches', () => {
     expect(isCached(driver, 'asked')).toBe(false)
   })
 
+  test('does not give a new key the expiry time of a delegation from before the machine has slept', () => {
+    const driver = Driver.knowing(
+      { ...map, chains: [fakeChain({ chain: 'c0', servers: ['n1'] })] },
+      { cache },
+    )
+    fetch(driver)
+    driver.step({ type: 'slept' })
+    driver.after(10)
+    driver.take()
+    driver.get()
+    driver.answerRead(driver.takeOne(), { delegation: { ms: 100, recalls: 0 } })
+    expect(isCached(driver)).toBe(true)
+    driver.after(200)
+    expect(isCached(driver)).toBe(false)
+  })
+
   test('returns everything when it is closed', () => {
     const driver = caching()
     const { to, message } = fetch(driver)
