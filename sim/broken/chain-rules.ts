@@ -48,7 +48,7 @@ export const CHAIN_RULES = {
   'own-durable-only': {
     rule: 'a tail commits what is durable at every member, not only at itself',
     replica: { step: withNothingAbove },
-    mutant: { change: (_real: unknown, replica: Replica) => durableOf(replica), noticed: { seed: 1 } },
+    mutant: { change: (_real: unknown, replica: Replica) => durableOf(replica), noticed: { seed: 2 } },
   },
   'forget-upstream': {
     rule: 'a replica remembers across a reconfiguration what is durable above it',
@@ -62,7 +62,7 @@ export const CHAIN_RULES = {
   },
   'new-tail-shows-first': {
     rule: 'a new tail commits all that the dead one can have committed before it answers',
-    mutant: { change: 'remove', noticed: { seed: 7 } },
+    mutant: { change: 'remove', noticed: { seed: 14 } },
   },
   // Rules about the links between neighbouring replicas (ARCHITECTURE §4).
   'no-truncation': {
@@ -76,7 +76,7 @@ export const CHAIN_RULES = {
   },
   'heir-not-told': {
     rule: 'a new member serves only once it has heard what is durable above it',
-    mutant: { change: 'remove', noticed: { seed: 49 } },
+    mutant: { change: 'remove', noticed: { seed: 69 } },
   },
   'gap-ignored': {
     rule: 'a replica links again when there is a gap in what arrives',
@@ -122,7 +122,7 @@ export const CHAIN_RULES = {
   },
   'leaving-tail-answers': {
     rule: 'a leaving tail names no commit point',
-    mutant: { change: 'remove', noticed: { seed: 3, faults: 'operator' } },
+    mutant: { change: 'remove', noticed: { seed: 10, faults: 'operator' } },
   },
   // Reads (ARCHITECTURE §3.3).
   'share-query-in-flight': {
@@ -140,7 +140,7 @@ export const CHAIN_RULES = {
   'dirty-reads': {
     rule: 'a replica asks the tail before it answers a strong read of a dirty key',
     replica: { step: showingDirty },
-    mutant: { change: 'remove', noticed: { seed: 14 } },
+    mutant: { change: 'remove', noticed: { seed: 24 } },
   },
   'old-clean-value': {
     rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
@@ -161,7 +161,7 @@ export const CHAIN_RULES = {
   },
   'undeclared-keys-unchecked': {
     rule: 'a replica checks the keys that a program has used without declaring them',
-    mutant: { change: 'remove', noticed: { seed: 12, faults: 'slot-moves,scale-chains', redis: true } },
+    mutant: { change: 'remove', noticed: { seed: 20, faults: 'slot-moves,scale-chains', redis: true } },
   },
   'hashes-without-tombstones': {
     rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',

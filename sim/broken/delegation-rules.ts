@@ -19,6 +19,6 @@ export const DELEGATION_RULES = {
   },
   'lost-recall-forgotten': {
     rule: 'a client prolongs no delegation after a recall was lost',
-    mutant: { change: () => true, noticed: { seed: 101 } },
+    mutant: { change: () => true, noticed: { seed: 160, faults: 'client-pause' } },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>

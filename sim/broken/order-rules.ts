@@ -8,7 +8,7 @@ import type { BrokenRule } from './rule.ts'
 export const ORDER_RULES = {
   'write-overtakes': {
     rule: 'the head takes a write only behind the writes that it names',
-    mutant: { change: () => null, noticed: { seed: 2 } },
+    mutant: { change: () => null, noticed: { seed: 3 } },
   },
   'order-ends-at-chain': {
     rule: 'a write keeps its position in its lanes when it goes to another chain',

@@ -6,12 +6,12 @@ export const REDIS_RULES = {
     rule: 'a chain refuses a scan that knows another last move of slots',
     mutant: {
       change: () => false,
-      noticed: { seed: 7, faults: 'slot-moves', redis: true },
+      noticed: { seed: 8, faults: 'slot-moves', redis: true },
     },
   },
   'proxy-reorders': {
     rule: 'a proxy forwards the writes of one connection in one lane',
-    mutant: { change: () => [], noticed: { seed: 3, faults: 'slot-moves,reshape', redis: true } },
+    mutant: { change: () => [], noticed: { seed: 7, faults: 'slot-moves,reshape', redis: true } },
   },
   'silent-subscriber': {
     rule: 'a subscriber that would miss keyspace events is disconnected',

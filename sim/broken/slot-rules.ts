@@ -33,7 +33,7 @@ export const SLOT_RULES = {
   'writes-after-giving-up': {
     rule: 'a chain takes no writes in slots that it has given up',
     replica: { step: writingAfterGivingUp },
-    mutant: { change: orGivingUp, noticed: { seed: 45, faults: FAULTS } },
+    mutant: { change: orGivingUp, noticed: { seed: 54, faults: FAULTS } },
   },
   'deleted-before-moved': {
     rule: 'a chain deletes slots that it has given up only once they belong to another chain',

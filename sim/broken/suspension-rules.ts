@@ -8,10 +8,10 @@ export const SUSPENSION_RULES = {
   },
   'renewal-survives-suspension': {
     rule: 'a renewal that was sent before a suspension gives no lease',
-    mutant: { change: () => false, noticed: { seed: 16, faults: 'suspend' } },
+    mutant: { change: () => false, noticed: { seed: 48, faults: 'suspend' } },
   },
   'cache-survives-suspension': {
     rule: 'a client empties its cache when its machine was suspended',
-    mutant: { change: 'remove', noticed: { seed: 16, faults: 'client-suspend' } },
+    mutant: { change: 'remove', noticed: { seed: 100, faults: 'client-suspend' } },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>

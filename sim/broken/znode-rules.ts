@@ -20,7 +20,7 @@ export const ZNODE_RULES = {
   },
   'gap-of-a-session': {
     rule: 'a write of a session takes effect only after the write that was sent before it',
-    mutant: { change: 'remove', noticed: { seed: 25 } },
+    mutant: { change: 'remove', noticed: { seed: 26 } },
   },
   'watch-after-reply': {
     rule: 'a watch event leaves before any reply that reflects its change',
@@ -32,6 +32,6 @@ export const ZNODE_RULES = {
   },
   'session-taken-back': {
     rule: 'a connection that has lost its session does not get it back',
-    mutant: { change: 'remove', noticed: { seed: 458 } },
+    mutant: { change: 'remove', noticed: { story: 'a connection that lost the session' } },
   },
 } as const satisfies Readonly<Record<string, BrokenRule>>

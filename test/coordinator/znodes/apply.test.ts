@@ -9,6 +9,7 @@ import { nextVersion } from '../../../coordinator/znodes/writes.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
+import { SESSION_STORIES } from './session-stories.ts'
 import { check, create, create2, multi, openTree, remove, setData, TreeDriver } from './tree-driver.ts'
 
 describe('a new tree', () => {
@@ -345,19 +346,7 @@ describe('sessions', () => {
     expect(driver.stat('/a')).toMatchObject({ ephemeralOwner: session })
   })
 
-  test('a connection that lost the session never gets it back by a late copy of its resume', () => {
-    const { driver, session } = openTree()
-    driver.move(session, { member: 1, connection: 2 })
-    driver.move(session, second)
-    for (const late of [
-      { member: 1, connection: 1 },
-      { member: 1, connection: 2 },
-    ]) {
-      expect(driver.move(session, late)).toMatchObject({ err: ZK_ERRORS.SessionMoved, opened: 0n })
-    }
-    expect(driver.move(session, second)).toMatchObject({ err: 0, opened: session })
-    expect(driver.move(session, { member: 1, connection: 3 })).toMatchObject({ err: 0, opened: session })
-  })
+  test.each(Object.entries(SESSION_STORIES))('%s', (_, story) => story())
 
   test('a resume that arrives twice does not start the order numbers again', () => {
     const { driver, session } = openTree()
