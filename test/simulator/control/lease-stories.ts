@@ -164,7 +164,7 @@ export const LEASE_STORIES = {
     const story = await Story.begin()
     const { world, manager, n1 } = story
     manager.process.crash()
-    // What a process has sent before its crash is lost half of the time, so the story repeats.
+    // The story repeats, because a crash loses the messages in flight half of the time.
     for (let round = 0; round < 4; round++) {
       n1.readers = 'plain'
       await story.pass(3_500)
