@@ -8,11 +8,12 @@ import { join } from 'node:path'
 import { textOf } from './process-cpu.ts'
 
 /**
- * The period in which the kernel enforces a CPU quota. 100 ms is its default. With a shorter period, a
- * process with a small quota would run in bursts so short that it would spend them on refilling the CPU
- * caches.
+ * The period in which the kernel enforces a CPU quota, for all systems. A process that has used its quota
+ * stands still until the next period, and so does every write that needs it. The kernel's default of 100 ms
+ * would therefore measure these stalls, and not the cost of the writes. 20 ms is the shortest period that the
+ * kernel accepts for 5 % of a core.
  */
-const PERIOD_US = 100_000
+const PERIOD_US = 20_000
 /** The smallest quota that the kernel accepts. */
 const QUOTA_US_MIN = 1000
 
