@@ -1,0 +1,139 @@
+/** Starts the cluster of one side with that build's own code, and puts load on it when it is told to. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../../client/index.ts'
+import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
+import { Latencies } from '../../../compare/load/latencies.ts'
+import { textOf } from '../../../compare/process-cpu.ts'
+import type { Figures, Order, Side } from './side.ts'
+import type { Workload } from './workloads.ts'
+
+/** A prime. Steps of this size visit every key, in an order that is not the order of the store. */
+const KEY_STEP = 7919
+const FILLING_OUTSTANDING = 64
+
+const side: Side = JSON.parse(process.argv[2] ?? '')
+const built = (path: string) => join(side.folder, 'dist', path)
+const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
+const { startLocalCluster }: typeof import('../../../sim/local-cluster/local-cluster.ts') = await import(
+  built('sim/local-cluster/local-cluster.js')
+)
+
+const directory = mkdtempSync(join(tmpdir(), 'catenary-paired-'))
+let quota: CpuQuota | null = null
+// The cluster's processes are killed by an earlier listener of `exit`.
+process.on('exit', () => {
+  quota?.close()
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
+})
+for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) process.on(event, () => process.exit())
+
+const cluster = await startLocalCluster({
+  directory,
+  entry: built('cli/main.js'),
+  coordinators: 1,
+  servers: side.replicas,
+  replication: side.replicas,
+  chains: side.chains,
+  durability: side.durability,
+  ownZones: true,
+  logLevel: 'warn',
+})
+const options = { servers: cluster.clientServers, timeoutMs: 30_000, connectTimeoutMs: 30_000 }
+let clients: Client[] = []
+let filled = ''
+let step = 0
+
+process.on('message', async (order: Order) => {
+  process.send?.(await (order.type === 'prepare' ? prepare(order) : measure(order)))
+})
+process.send?.({})
+
+async function prepare(order: Order): Promise<Figures> {
+  const { cpuPercent } = order.workload
+  quota?.close()
+  quota = null
+  await Promise.all(clients.map((client) => client.close()))
+  clients = await Promise.all(
+    cpuPercent === undefined
+      ? [connect(options)]
+      : cluster.servers.map(({ name }) => connect({ zone: name, readPolicy: 'nearest', ...options })),
+  )
+  await fill(order.workload)
+  // Under the limit, the compiler alone would need minutes.
+  await measure(order)
+  if (cpuPercent === undefined) return {}
+  quota = openCpuQuota()
+  for (const { name, pid } of cluster.servers) if (pid !== null) quota.limit(name, pid, cpuPercent)
+  return {}
+}
+
+async function fill({ keys, valueBytes }: Workload): Promise<void> {
+  const shape = `${keys} of ${valueBytes}`
+  if (filled === shape) return
+  const value = Buffer.alloc(valueBytes, 'x')
+  let left = keys
+  const writer = async () => {
+    while (left-- > 0) await clients[0]?.put(nextKey(keys), value)
+  }
+  await Promise.all(Array.from({ length: FILLING_OUTSTANDING }, writer))
+  filled = shape
+}
+
+function nextKey(keys: number): string {
+  step = (step + KEY_STEP) % keys
+  return `key${step}`
+}
+
+async function measure({ workload, ms }: Order): Promise<Figures> {
+  const { outstanding, writeShare, keys } = workload
+  const value = Buffer.alloc(workload.valueBytes, 'x')
+  const [reads, writes] = [new Latencies(), new Latencies()]
+  const [cpuBeforeUs, beganMs] = [serversCpuUs(), performance.now()]
+  let done = 0
+  const loop = async (client: Client) => {
+    for (let nowMs = performance.now(); nowMs < beganMs + ms; done++) {
+      const [sentMs, isWrite] = [nowMs, Math.random() < writeShare]
+      await (isWrite ? client.put(nextKey(keys), value) : client.get(nextKey(keys)))
+      nowMs = performance.now()
+      const latencies = isWrite ? writes : reads
+      latencies.record(nowMs - sentMs)
+    }
+  }
+  const loops = clients.flatMap((client) => Array.from({ length: outstanding }, () => loop(client)))
+  await Promise.all([sleep(ms), ...loops])
+  const [tookMs, cpuUs] = [performance.now() - beganMs, serversCpuUs() - cpuBeforeUs]
+  if (outstanding === 0) return { "a server's CPU time, ms a second": cpuUs / tookMs / side.replicas }
+  return {
+    'operations a second': (1000 * done) / tookMs,
+    "servers' CPU time for one, us": cpuUs / done,
+    ...latencyFigures('read', reads),
+    ...latencyFigures('write', writes),
+    ...(workload.showsMemory && {
+      'resident memory, MiB': largestMib('VmRSS'),
+      'of it anonymous, MiB': largestMib('RssAnon'),
+      'of it mapped files, MiB': largestMib('RssFile'),
+    }),
+  }
+}
+
+function latencyFigures(kind: string, latencies: Latencies): Figures {
+  const { count, p50Us, p99Us } = latencies.summary()
+  return count === 0 ? {} : { [`${kind} median, us`]: p50Us, [`${kind} p99, us`]: p99Us }
+}
+
+/** Sums the CPU time of all threads of all servers. `schedstat` counts nanoseconds, and `stat` only 10 ms. */
+function serversCpuUs(): number {
+  return cluster.servers
+    .flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`).map((task) => `/proc/${pid}/task/${task}`))
+    .reduce((sum, task) => sum + Number(textOf(`${task}/schedstat`).split(' ')[0]) / 1000, 0)
+}
+
+/** Returns the largest value of a field of `/proc/PID/status` among the servers. */
+function largestMib(field: string): number {
+  const pattern = new RegExp(`^${field}:\\s+(\\d+)`, 'm')
+  const kib = cluster.servers.map(({ pid }) => Number(pattern.exec(textOf(`/proc/${pid}/status`))?.[1]))
+  return Math.max(...kib) / 1024
+}

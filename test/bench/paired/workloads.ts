@@ -1,0 +1,34 @@
+/** The load that a side carries during a slice. */
+export interface Workload {
+  /** How many operations each client has in flight. */
+  readonly outstanding: number
+  /** The share of the operations that write, from 0 to 1. */
+  readonly writeShare: number
+  /** The number of keys. Each is written once before the measurement. */
+  readonly keys: number
+  readonly valueBytes: number
+  /**
+   * Limits each server to this share of one core, and gives it a client of its own, as the experiment
+   * `read-scaling` of `catenary compare` does. Default: no limit, and one client for all servers.
+   */
+  readonly cpuPercent?: number
+  /** Also reports the memory of the largest server. Measure such a workload alone. */
+  readonly showsMemory?: true
+}
+
+const SMALL = { outstanding: 64, keys: 10_000, valueBytes: 100 }
+
+export const WORKLOADS: Readonly<Record<string, Workload>> = {
+  writes: { ...SMALL, writeShare: 1 },
+  reads: { ...SMALL, writeShare: 0 },
+  mix: { ...SMALL, writeShare: 0.05 },
+  'one-write': { ...SMALL, outstanding: 1, writeShare: 1 },
+  'one-read': { ...SMALL, outstanding: 1, writeShare: 0 },
+  'deep-writes': { ...SMALL, outstanding: 256, writeShare: 1 },
+  'deep-reads': { ...SMALL, outstanding: 256, writeShare: 0 },
+  'large-writes': { outstanding: 1, writeShare: 1, keys: 20, valueBytes: 1_000_000 },
+  idle: { ...SMALL, outstanding: 0, writeShare: 0 },
+  'limited-reads': { ...SMALL, writeShare: 0, cpuPercent: 5 },
+  'limited-mix': { ...SMALL, writeShare: 0.05, cpuPercent: 5 },
+  '100-mb': { outstanding: 64, writeShare: 1, keys: 100_000, valueBytes: 1000, showsMemory: true },
+}
