@@ -28,34 +28,62 @@ const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 const scoreIn = ({ members, weight }: Source, value: Uint8Array): number =>
   orZero(weight * (members?.type === 'set' ? 1 : scoreOf(value)))
 
-/**
- * Computes the union, intersection or difference of the source sets, as a map from member to score. A
- * difference keeps the scores of the first set.
- */
+/** A member's name and its score. */
+type Entry = readonly [string, number]
+
+/** Computes the union, intersection or difference of the source sets, as a map from member to score. */
 function combine(operation: Operation, sources: readonly Source[], aggregate = sum): Map<string, number> {
+  if (operation === 'union') return union(sources, aggregate)
+  return new Map(operation === 'inter' ? intersection(sources, aggregate) : difference(sources))
+}
+
+function union(sources: readonly Source[], aggregate: Aggregate): Map<string, number> {
   const found = new Map<string, number>()
-  if (operation === 'union') {
-    for (const source of sources)
-      for (const { name, value } of source.members?.members() ?? []) {
-        const score = scoreIn(source, value)
-        const other = found.get(name)
-        found.set(name, other === undefined ? score : aggregate(other, score))
-      }
-    return found
-  }
-  const bySize = operation === 'inter' ? [...sources].sort((a, b) => sizeOf(a) - sizeOf(b)) : sources
-  const [first, ...others] = bySize
-  for (const { name, value } of first?.members?.members() ?? []) {
-    let score: number | null = first === undefined ? null : scoreIn(first, value)
-    for (const other of others) {
-      const held = other.members?.get(name) ?? null
-      if ((held === null) === (operation === 'inter')) score = null
-      if (score === null) break
-      if (held !== null) score = aggregate(score, scoreIn(other, held))
+  for (const source of sources)
+    for (const { name, value } of source.members?.members() ?? []) {
+      const score = scoreIn(source, value)
+      const other = found.get(name)
+      found.set(name, other === undefined ? score : aggregate(other, score))
     }
-    if (score !== null) found.set(name, score)
-  }
   return found
+}
+
+/** Yields the common members. It reads the smallest set, and looks up its members in the others. */
+function* intersection(sources: readonly Source[], aggregate: Aggregate): Generator<Entry, void> {
+  const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
+  if (smallest === undefined) return
+  for (const { name, value } of smallest.members?.members() ?? []) {
+    let score = scoreIn(smallest, value)
+    const isCommon = others.every((other) => {
+      const held = other.members?.get(name) ?? null
+      if (held !== null) score = aggregate(score, scoreIn(other, held))
+      return held !== null
+    })
+    if (isCommon) yield [name, score]
+  }
+}
+
+/** Counts the common members, and stops at `limit`. */
+function countCommon(sources: readonly Source[], limit: number): number {
+  let count = 0
+  for (const _ of intersection(sources, sum)) if (++count === limit) break
+  return count
+}
+
+/**
+ * Yields the members that only the first set has, with their scores. Another set is read whole if it is not
+ * larger than the first one, and is otherwise asked for each member. So no set costs more than its size.
+ */
+function* difference([first, ...others]: readonly Source[]): Generator<Entry, void> {
+  if (first === undefined) return
+  const larger = others.filter((other) => sizeOf(other) > sizeOf(first))
+  const inSmaller = union(
+    others.filter((other) => sizeOf(other) <= sizeOf(first)),
+    sum,
+  )
+  for (const { name, value } of first.members?.members() ?? [])
+    if (!inSmaller.has(name) && larger.every(({ members }) => members?.get(name) === null))
+      yield [name, scoreIn(first, value)]
 }
 
 const sizeOf = ({ members }: Source): number => members?.size ?? 0
@@ -107,19 +135,25 @@ const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
 /** The units of work that are counted for sorting and returning one member of the result. */
 const COST_OF_SORTED = 2
 
-/**
- * Computes the union, intersection or difference of sorted sets. Plain sets are allowed too. The argument at
- * index `at` is the number of sets.
- */
-function combineSorted(
+/** Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets. */
+function sortedSources(
   space: Space,
   args: Args,
-  { operation, at, allowed }: { operation: Operation; at: number; allowed: readonly Allowed[] },
-): { readonly scores: Map<string, number>; readonly options: Options } {
+  { at, allowed }: { at: number; allowed: readonly Allowed[] },
+): { readonly sources: readonly Source[]; readonly options: Options } {
   const keys = keysCounted(args, at)
   const found = keys.map((key) => collectionAt(space, key, 'zset', 'set'))
   const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
-  const sources = found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 }))
+  return { sources: found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
+}
+
+/** Computes the union, intersection or difference of the sets that `sortedSources` opens. */
+function combineSorted(
+  space: Space,
+  args: Args,
+  { operation, ...form }: { operation: Operation; at: number; allowed: readonly Allowed[] },
+): { readonly scores: Map<string, number>; readonly options: Options } {
+  const { sources, options } = sortedSources(space, args, form)
   const scores = combine(operation, sources, options.aggregate)
   space.spend(scores.size * COST_OF_SORTED)
   return { scores, options }
@@ -159,15 +193,15 @@ const sortedStore = (operation: Operation): Command => ({
 })
 
 const countSorted: Run = (space, args, reply) => {
-  const { scores, options } = combineSorted(space, args, { operation: 'inter', at: 1, allowed: ['LIMIT'] })
-  reply.integer(Math.min(scores.size, options.limit))
+  const { sources, options } = sortedSources(space, args, { at: 1, allowed: ['LIMIT'] })
+  reply.integer(countCommon(sources, options.limit))
 }
 
+const plainSources = (space: Space, keys: readonly Key[]): Source[] =>
+  keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 }))
+
 const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]): Map<string, number> =>
-  combine(
-    operation,
-    keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 })),
-  )
+  combine(operation, plainSources(space, keys))
 
 /** Implements SUNION, SINTER or SDIFF. */
 const plain = (name: string, operation: Operation): Command => ({
@@ -210,8 +244,7 @@ function keysOfCount(args: Args): Key[] {
 const countPlain: Run = (space, args, reply) => {
   const keys = keysOfCount(args)
   const { limit } = optionsIn(args, 2 + keys.length, 0, ['LIMIT'])
-  const { size } = combinePlain(space, 'inter', keys)
-  reply.integer(Math.min(size, limit))
+  reply.integer(countCommon(plainSources(space, keys), limit))
 }
 
 const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
