@@ -1,3 +1,4 @@
+import { isNote } from '../protocol/collections.ts'
 import type { Versioned } from '../protocol/commands.ts'
 import { type Entry, emptyEntry, entryBytes, versionOfWrite, type Write } from '../protocol/entry.ts'
 import {
@@ -146,6 +147,7 @@ export class Log {
 
   #indexWrite(version: DirtyVersion): void {
     const { key } = version.write
+    if (isNote(key)) return
     const versions = this.#dirtyKeys.get(key)
     if (versions === undefined) this.#dirtyKeys.set(key, version)
     else if (Array.isArray(versions)) versions.push(version)

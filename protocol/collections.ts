@@ -1,7 +1,8 @@
 /**
  * Stores collections, such as hashes, in a store that knows only keys and values. A collection has a *root*
- * under its own key, and each of its *parts* is a separate item. So changing one part costs only the size of
- * that part, in memory, in the log and in replication.
+ * under its own key. A small collection is *packed*: all its members are in the *body* of its root. A large
+ * one also has *parts*, each of which is a separate item. So one change never costs more than a few kilobytes
+ * besides its own value, in memory, in the log and in replication.
  *
  * Every change of a part also rewrites the root. So the root's version is that of the collection, and a
  * replica that has a dirty part also has a dirty root.
@@ -9,6 +10,10 @@
  * The key of a part contains the collection's key and the seq that created the collection. So deleting or
  * replacing the root deletes the collection at once. A *tombstone* records the unreachable parts, and the
  * head deletes them later.
+ *
+ * Watchers are shown each changed member, however it is stored. If the member is a part, the write of that
+ * part tells them. Otherwise the entry has a *note*: a write that only the changefeed reads, and no store
+ * keeps.
  */
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 
@@ -23,10 +28,12 @@ export const AREA_END = asKey('\0catenary\x01')
 const PART = `${AREA}p`
 const TOMBSTONE_PREFIX = `${AREA}g`
 export const TOMBSTONES = asKey(TOMBSTONE_PREFIX)
+const NOTE = `${AREA}n`
+/** The prefix of the notes that hide the write of a part from watchers. */
+const SILENCE = `${NOTE}-`
 /**
- * Returns a key for the store's internal use, which no client can write. `name` must not begin with `p` or
- * `g`, because those prefixes are taken by the members of collections and by the records of deleted
- * collections.
+ * Returns a key for the store's internal use, which no client can write. `name` must not begin with `p`,
+ * `g` or `n`, because those prefixes are taken by parts, tombstones and notes.
  */
 export const asReserved = (name: string): Key => asKey(AREA + name)
 /**
@@ -35,6 +42,18 @@ export const asReserved = (name: string): Key => asKey(AREA + name)
  */
 const MARK = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
 const NUMBER_BYTES = 7
+/**
+ * The byte after the marker holds the type in its two lowest bits, and the flag `PACKED`. Its upper half is 0
+ * in a root without a body, and otherwise the number of counters plus one. `born`, the counters and the body
+ * follow.
+ */
+const [TYPE_BITS, PACKED, NUMBERS_SHIFT] = [0b11, 0b1000, 4]
+const NUMBERS_AT = MARK.length + 1
+
+/** A packed collection has at most this many members. */
+export const PACKED_MEMBERS_MAX = 128
+/** The body of a packed collection has at most this many bytes. */
+export const PACKED_BYTES_MAX = 4096
 
 /**
  * The types of collections. The value under a collection's key stores its type as an index into this list.
@@ -46,8 +65,12 @@ export interface Root {
   readonly type: CollectionType
   /** The seq of the entry that created the collection. With the key, it identifies the collection. */
   readonly born: Seq
-  /** Counters that depend on the type. The first one is the number of members. */
+  /** Up to 14 counters that depend on the type. The first one is the number of members. */
   readonly counts: readonly number[]
+  /** Bytes whose layout depends on the type. In a decoded root they share the memory of the stored value. */
+  readonly body?: Uint8Array | undefined
+  /** Whether the store holds no parts of this collection, so that its deletion needs no tombstone. */
+  readonly isPacked?: boolean
 }
 
 export const isReserved = (key: Key): boolean =>
@@ -60,12 +83,19 @@ export function isRoot(value: Uint8Array): boolean {
   return true
 }
 
-export function rootToBytes({ type, born, counts }: Root): Uint8Array {
-  const text = numberText(born) + counts.map(numberText).join('')
-  const bytes = new Uint8Array(MARK.length + 1 + text.length)
+export function rootToBytes({ type, born, counts, body, isPacked }: Root): Uint8Array {
+  const numbers = 1 + counts.length
+  const bodyAt = NUMBERS_AT + numbers * NUMBER_BYTES
+  const bytes = new Uint8Array(bodyAt + (body?.length ?? 0))
   bytes.set(MARK)
-  bytes[MARK.length] = COLLECTIONS.indexOf(type)
-  for (let i = 0; i < text.length; i++) bytes[MARK.length + 1 + i] = text.charCodeAt(i)
+  bytes[MARK.length] =
+    COLLECTIONS.indexOf(type) | (isPacked ? PACKED : 0) | (body === undefined ? 0 : numbers << NUMBERS_SHIFT)
+  for (let i = 0; i < numbers; i++) {
+    let rest = i === 0 ? born : (counts[i - 1] ?? 0)
+    for (let at = NUMBERS_AT + (i + 1) * NUMBER_BYTES - 1; rest > 0; rest = Math.floor(rest / 0x100))
+      bytes[at--] = rest % 0x100
+  }
+  if (body !== undefined) bytes.set(body, bodyAt)
   return bytes
 }
 
@@ -75,14 +105,24 @@ export function rootToBytes({ type, born, counts }: Root): Uint8Array {
  */
 export function rootOf(value: Uint8Array): Root | null {
   if (!isRoot(value)) return null
-  const numbers: number[] = []
-  for (let at = MARK.length + 1; at < value.length; at += NUMBER_BYTES) {
-    let number = 0
-    for (let i = at; i < at + NUMBER_BYTES; i++) number = number * 0x100 + (value[i] ?? 0)
-    numbers.push(number)
+  const form = value[MARK.length] ?? 0
+  const numbers = form >>> NUMBERS_SHIFT
+  const bodyAt = numbers === 0 ? value.length : NUMBERS_AT + numbers * NUMBER_BYTES
+  const counts: number[] = []
+  for (let at = NUMBERS_AT + NUMBER_BYTES; at < bodyAt; at += NUMBER_BYTES) counts.push(numberAt(value, at))
+  return {
+    type: COLLECTIONS[form & TYPE_BITS] ?? 'hash',
+    born: asSeq(numberAt(value, NUMBERS_AT)),
+    counts,
+    body: numbers === 0 ? undefined : value.subarray(bodyAt),
+    isPacked: (form & PACKED) !== 0,
   }
-  const [born = 0, ...counts] = numbers
-  return { type: COLLECTIONS[value[MARK.length] ?? 0] ?? 'hash', born: asSeq(born), counts }
+}
+
+function numberAt(bytes: Uint8Array, at: number): number {
+  let number = 0
+  for (let i = at; i < at + NUMBER_BYTES; i++) number = number * 0x100 + (bytes[i] ?? 0)
+  return number
 }
 
 /** Encodes a number from 0 to 2^53 - 1 as seven one-byte characters. The strings sort like the numbers. */
@@ -112,6 +152,24 @@ export const tombstoneOf = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX 
  * that store that collection's contents.
  */
 export const partsIn = (tombstone: Key): Key => asKey(PART + tombstone.slice(TOMBSTONE_PREFIX.length))
+
+/** Whether a write with this key is a note, which no store keeps. */
+export const isNote = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)
+
+/**
+ * Returns the key of the note that the changefeed treats as a write of this part or tombstone. If the entry
+ * also writes the part itself, only the note is shown.
+ */
+export const noteOf = (key: Key): Key => asKey(NOTE + key.slice(AREA.length))
+
+/** Returns the key of the note that hides the entry's write of this part, whose member has only moved. */
+export const silenceOf = (part: Key): Key => asKey(SILENCE + part.slice(AREA.length))
+
+export const isSilence = (key: Key): boolean => key.startsWith(SILENCE)
+
+/** Returns the key of the part or tombstone that a note is about. */
+export const subjectOf = (note: Key): Key =>
+  asKey(AREA + note.slice((isSilence(note) ? SILENCE : NOTE).length))
 
 const payloadOf = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + numberText(born)

@@ -4,6 +4,7 @@ import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../
 import type { Expiry, Mutation, Versioned } from '../protocol/commands.ts'
 import { asKey, asMillis, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../protocol/limits.ts'
+import { Changes } from './changes.ts'
 import { inStore } from './faults.ts'
 import { TimeBudget } from './lua/time-budget.ts'
 import { mixed } from './numbers.ts'
@@ -54,11 +55,6 @@ const BYTES_PER_UNIT = 1024
 const COST_OF_MESSAGE = 12
 const COST_OF_SCRIPT_MS = 1000
 /**
- * A range scan must also examine every item that the current batch of commands has changed. Examining this
- * many of them counts as one unit of work.
- */
-const CHANGED_PER_UNIT = 32
-/**
  * A batch of commands with at most this many units of work gets the longer time limit `SMALL_MS_MAX`.
  *
  * The counted work is only an estimate, so a batch that runs at only one replica also has a time limit. For a
@@ -106,13 +102,7 @@ export class Space {
   /** True once a read that can pause has used up its time. */
   mustPause = false
   #messageBytes = 0
-  /** The new value of each changed item, or null if it was deleted. */
-  readonly #changed = new Map<Key, Versioned | null>()
-  /**
-   * The undo log of the current command: the previous entry of `#changed` for each change, or undefined if
-   * there was none.
-   */
-  #before: { readonly key: Key; readonly item: Versioned | null | undefined }[] = []
+  readonly #changes = new Changes()
   #scriptTime: TimeBudget | null = null
   #draws = 0
   #cost = 0
@@ -216,7 +206,7 @@ export class Space {
    */
   get #msMax(): number {
     if (this.#cost <= SMALL_COST_MAX) return SMALL_MS_MAX
-    return USED_MS_MAX / (1 + (this.#changed.size * COST_OF_CHANGE) / this.#cost)
+    return USED_MS_MAX / (1 + (this.#changes.size * COST_OF_CHANGE) / this.#cost)
   }
 
   /**
@@ -267,23 +257,21 @@ export class Space {
 
   /** Keeps the changes of a command that has succeeded. */
   keep(): void {
-    if (this.#before.length > 0) this.#before = []
+    this.#changes.keep()
   }
 
   /** Rolls back the changes of a command that has failed. */
   undo(): void {
-    for (const { key, item } of this.#before.reverse()) {
-      if (item === undefined) this.#changed.delete(key)
-      else this.#changed.set(key, item)
-    }
-    this.#before = []
+    this.#changes.undo()
   }
 
-  #change(key: Key, now: Versioned | null | undefined): void {
-    this.spendOnItem(key.length + (now?.value.length ?? 0), COST_OF_CHANGE)
-    this.#before.push({ key, item: this.#changed.get(key) })
-    if (now === undefined) this.#changed.delete(key)
-    else this.#changed.set(key, now)
+  #change(key: Key, now: Versioned | null): void {
+    this.#spendOnChange(key, now?.value)
+    this.#changes.write(key, now)
+  }
+
+  #spendOnChange(key: Key, value?: Uint8Array | null): void {
+    this.spendOnItem(key.length + (value?.length ?? 0), COST_OF_CHANGE)
   }
 
   /** Reads a plain value. @throws {ReplyError} the key holds a collection. */
@@ -296,7 +284,7 @@ export class Space {
    * collection, or a part of a collection, such as a hash field.
    */
   item(key: Key): Versioned | null {
-    const changed = this.#changed.get(key)
+    const changed = this.#changes.item(key)
     const item = changed === undefined ? this.#stored(key) : changed
     this.spendOnItem(key.length + (item?.value.length ?? 0), isReserved(key) ? COST_OF_PART : COST_OF_KEY)
     return item
@@ -332,7 +320,10 @@ export class Space {
     if (before !== null) this.#replace(key, before, { value: before.value, expiresAtWallMs })
   }
 
-  /** Copies a key's value and time to live to another key. */
+  /**
+   * Copies a key's value and time to live to another key. If it is a collection whose root has a body, the
+   * caller must add a note for each member (see `copyKey`).
+   */
   copy(from: Key, to: Key): void {
     const source = this.item(from)
     if (source === null) return
@@ -348,9 +339,14 @@ export class Space {
     this.delete(to)
     this.#replace(to, null, { value: rootToBytes({ ...root, born }), expiresAtWallMs })
     const [parts, copies] = [partsOf(from, root.born), partsOf(to, born)]
+    if (root.isPacked) return
     for (let last: Key | null = null; ; ) {
       const page = this.itemsFrom(parts, last, PARTS_PER_PAGE)
-      for (const { key, value } of page) this.putItem(asKey(copies + key.slice(parts.length)), value)
+      for (const { key, value } of page) {
+        const copy = asKey(copies + key.slice(parts.length))
+        if (root.body === undefined) this.putItem(copy, value)
+        else this.moveItem(copy, value)
+      }
       last = page.at(-1)?.key ?? null
       if (last === null) return
     }
@@ -377,8 +373,10 @@ export class Space {
    * because the head deletes the stored members later.
    */
   forgetParts(prefix: Key): void {
-    this.spend(this.#changed.size / CHANGED_PER_UNIT)
-    for (const part of [...this.#changed.keys()]) if (part.startsWith(prefix)) this.#change(part, undefined)
+    for (const part of [...this.#changes.keysFrom(prefix, null)]) {
+      this.#spendOnChange(part)
+      this.#changes.forget(part)
+    }
   }
 
   putRoot(key: Key, root: Root): void {
@@ -386,12 +384,36 @@ export class Space {
     this.#change(key, { value: rootToBytes(root), version: this.#state.seq, expiresAtWallMs })
   }
 
+  /** Stores a part of a collection. If the part is a member, watchers are shown the change. */
   putItem(key: Key, value: Uint8Array): void {
     this.#change(key, { value, version: this.#state.seq, expiresAtWallMs: ZERO })
   }
 
   deleteItem(key: Key): void {
     this.#change(key, null)
+  }
+
+  /**
+   * Stores a part, or deletes it if `value` is null, and shows watchers nothing. It is for a member that only
+   * moves into or out of a part of its own.
+   */
+  moveItem(key: Key, value: Uint8Array | null): void {
+    this.#spendOnChange(key, value)
+    const item = value === null ? null : { value, version: this.#state.seq, expiresAtWallMs: ZERO }
+    this.#changes.writeSilently(key, item)
+  }
+
+  /**
+   * Shows watchers the change of a member that has no part of its own. Nothing is stored. The collection's
+   * root must be written too.
+   *
+   * @param key - the key that the member would have as a part.
+   * @param value - its new value, or null if it was removed.
+   * @param existed - whether the collection had the member before this change.
+   */
+  note(key: Key, value: Uint8Array | null, existed: boolean): void {
+    this.#spendOnChange(key, value)
+    this.#changes.note(key, value, existed)
   }
 
   /**
@@ -402,21 +424,21 @@ export class Space {
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
       this.#lookAtTime()
-      const changed = [...this.#changed.keys()].filter(
-        (key) => key.startsWith(prefix) && (from === null || key > from),
-      )
-      const page = { prefix, after: from, limit: limit + changed.length }
+      const page = { prefix, after: from, limit }
       const stored = inStore(() => this.#state.newestFrom(page))
-      this.spend(COST_OF_PAGE + this.#changed.size / CHANGED_PER_UNIT + COST_OF_WALKED * stored.length)
+      this.spend(COST_OF_PAGE + COST_OF_WALKED * stored.length)
       for (const { key, value } of stored) this.spendBytes(key.length + value.length)
-      if (changed.length === 0) return stored
+      if (this.#changes.size === 0) return stored
       const last = stored.at(-1)?.key ?? null
-      const items = stored.filter(({ key }) => !this.#changed.has(key))
-      for (const key of changed) {
-        const now = this.#changed.get(key) ?? null
-        // Merge in the items that this batch of commands has changed. Leave out those after `last`, the end
-        // of this page, because they belong to a later page.
-        if (now !== null && (last === null || key <= last)) items.push({ key, ...now })
+      const items = stored.filter(({ key }) => this.#changes.item(key) === undefined)
+      const itemsMax = items.length + limit
+      // Merge in the items that this batch of commands has changed. Leave out those after `last`, the end of
+      // this page, because they belong to a later page.
+      for (const key of this.#changes.keysFrom(prefix, from)) {
+        if (items.length === itemsMax || (last !== null && key > last)) break
+        const now = this.#changes.item(key)
+        this.spend(COST_OF_WALKED)
+        if (now != null) items.push({ key, ...now })
       }
       if (items.length > 0 || last === null)
         return items.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit)
@@ -426,19 +448,12 @@ export class Space {
 
   /** The keys that commands have changed, even if a later command reverted the change. */
   get changed(): Key[] {
-    return [...this.#changed.keys()].filter((key) => !isReserved(key))
+    return [...this.#changes.keys].filter((key) => !isReserved(key))
   }
 
   /** The writes that are needed, one for each key. A key that was created and deleted again is left out. */
   get mutations(): Mutation[] {
-    const mutations: Mutation[] = []
-    for (const [key, now] of this.#changed) {
-      if (now !== null) {
-        const expiry = { type: 'set', atWallMs: now.expiresAtWallMs } as const
-        mutations.push({ type: 'put', key, value: now.value, expiry })
-      } else if (this.#stored(key) !== null) mutations.push({ type: 'delete', key })
-    }
-    return mutations
+    return this.#changes.mutations((key) => this.#stored(key) !== null)
   }
 }
 

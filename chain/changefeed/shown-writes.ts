@@ -1,4 +1,14 @@
-import { isReserved, partIn, partsIn, partsOf, rootOf, TOMBSTONES } from '../../protocol/collections.ts'
+import {
+  isNote,
+  isReserved,
+  isSilence,
+  partIn,
+  partsIn,
+  partsOf,
+  rootOf,
+  subjectOf,
+  TOMBSTONES,
+} from '../../protocol/collections.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
 
@@ -10,6 +20,7 @@ import { asMillis, type Key } from '../../protocol/ids.ts'
  *   root appears only if no part has changed, for example with a new time to live.
  * - A deleted or replaced collection appears as one delete of its key, or as the new value.
  * - Parts that hold no member, such as the order of a sorted set, are omitted.
+ * - A note appears as the part that it is about, in place of any write of that part.
  * - Tombstones, and the later deletions of their parts, are omitted.
  */
 export function shownWrites(writes: readonly Write[]): readonly Write[] {
@@ -24,7 +35,7 @@ export function shownWrites(writes: readonly Write[]): readonly Write[] {
    * stored.
    */
   const dead = new Map<Key, Key>()
-  for (const write of writes) {
+  for (const write of withNotesApplied(writes)) {
     const isTombstone = write.key.startsWith(TOMBSTONES)
     const part = partIn(isTombstone ? partsIn(write.key) : write.key)
     if (part === null || (part.type === null && !isTombstone)) continue
@@ -46,4 +57,13 @@ export function shownWrites(writes: readonly Write[]): readonly Write[] {
     for (const part of changed) shown.push({ ...part, expiresAtWallMs })
   }
   return shown
+}
+
+function withNotesApplied(writes: readonly Write[]): readonly Write[] {
+  const noted = new Set<Key>()
+  for (const { key } of writes) if (isNote(key)) noted.add(subjectOf(key))
+  if (noted.size === 0) return writes
+  return writes
+    .filter(({ key }) => !noted.has(key) && !isSilence(key))
+    .map((write) => (isNote(write.key) ? { ...write, key: subjectOf(write.key) } : write))
 }

@@ -4,7 +4,7 @@
  * in the background.
  */
 
-import { isReserved } from '../../protocol/collections.ts'
+import { isNote, isReserved } from '../../protocol/collections.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import { Budget } from '../background/budget.ts'
@@ -37,7 +37,7 @@ declare module '../state.ts' {
 export const newCollections = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
 
 export function noteParts({ collections }: Replica, { writes }: Entry): void {
-  for (const { key } of writes) collections.hasLoggedParts ||= isReserved(key)
+  for (const { key } of writes) collections.hasLoggedParts ||= isReserved(key) && !isNote(key)
 }
 
 export function noteDirtyParts({ collections, log }: Replica): void {
@@ -53,11 +53,14 @@ export function withTombstones(replica: Replica, { writes, copied }: Change): re
   // The other chain's tombstones are copied like any other key.
   // Rule: hashes-without-tombstones
   const mayEndCollections =
-    copied === undefined && (replica.store.hasParts || replica.collections.hasLoggedParts)
+    copied === undefined &&
+    (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))
   if (!mayEndCollections) return writes
   const tombstones = tombstonesFor(writes, (key) => newestOf(replica, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
+
+const isInternal = ({ key }: Write): boolean => isReserved(key)
 
 /** Runs one step of background work. @returns whether parts of deleted collections are left. */
 export function deleteDeadParts(replica: Replica, out: Outbox): boolean {

@@ -4,7 +4,15 @@
  * which records that the parts are garbage. This includes expiry and commands for plain values. The head
  * deletes the parts later, a few at a time.
  */
-import { isReserved, partsIn, rootOf, TOMBSTONES, tombstoneOf } from '../../protocol/collections.ts'
+import {
+  isReserved,
+  noteOf,
+  partIn,
+  partsIn,
+  rootOf,
+  TOMBSTONES,
+  tombstoneOf,
+} from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
@@ -17,15 +25,25 @@ const EMPTY = new Uint8Array(0)
 /**
  * Returns a tombstone for each collection, such as a hash, that these writes delete or replace. A tombstone
  * is a record that tells the head to delete the collection's parts later.
+ *
+ * A packed collection has no parts, and gets only the note of a tombstone. The changefeed needs that note to
+ * show the end of the collection among the changes of members.
  */
 export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Versioned | null): Write[] {
   const tombstones: Write[] = []
+  /** The prefixes of the parts that these writes change, with null for any other internal key. */
+  let written: Set<Key | null> | undefined
   for (const { key, value } of writes) {
     if (isReserved(key)) continue
     const before = newest(key)
     const root = before === null ? null : rootOf(before.value)
     if (root === null || (value !== null && rootOf(value)?.born === root.born)) continue
-    tombstones.push({ key: tombstoneOf(key, root.born), value: EMPTY, expiresAtWallMs: NEVER })
+    const tombstone = tombstoneOf(key, root.born)
+    written ??= new Set(writes.flatMap(({ key }) => (isReserved(key) ? [partIn(key)?.siblings ?? null] : [])))
+    // The same entry may have unpacked the collection before it deleted it.
+    const hasParts = !root.isPacked || written.has(partsIn(tombstone))
+    if (hasParts || written.size > 0)
+      tombstones.push({ key: hasParts ? tombstone : noteOf(tombstone), value: EMPTY, expiresAtWallMs: NEVER })
   }
   return tombstones
 }

@@ -1,5 +1,5 @@
 /** Validates the fields of commands. These checks do not depend on the stored data. */
-import { isReserved, isRoot } from '../../protocol/collections.ts'
+import { isNote, isReserved, isRoot } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
@@ -64,25 +64,45 @@ export function refuseReadFields(command: ReadCommand, limits: ChainLimits): Fai
     : failure('BAD_ARGUMENT', `scan: limit ${limit} is not between 1 and ${limits.scanLimitMax}`)
 }
 
-/** Refuses the changes of a transaction or program if they do not fit into one entry. */
+/**
+ * The values of an entry that changes collections may exceed the usual limit by this share. That leaves room
+ * for roots, and for the members that a change of the layout writes again.
+ */
+const LAYOUT_SHARE = 1 / 8
+
+/**
+ * Refuses the changes of a transaction or program if they do not fit into one entry. Notes repeat what the
+ * other writes store, so their number and their values have the same limits, and are counted separately.
+ */
 export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
-  if (writes.length > limits.writesPerEntryMax)
-    return failure('TOO_LARGE', `${writes.length} keys to change; the limit is ${limits.writesPerEntryMax}`)
-  let [bytes, keyBytes] = [0, 0]
+  let [notes, noteBytes, storedBytes, keyBytes, largest] = [0, 0, 0, 0, 0]
+  let hasLayout = false
   for (const write of writes) {
+    const isNoted = isNote(write.key)
     const refusal =
-      refuseLength(write.key, limits.keyBytesMax) ??
+      (isNoted ? null : refuseLength(write.key, limits.keyBytesMax)) ??
       (write.type === 'put' ? refuseExpiry(write.expiry) : null)
     if (refusal !== null) return refusal
+    const bytes = write.type === 'put' ? write.value.length : 0
     keyBytes += write.key.length
-    bytes += write.type === 'put' ? write.value.length : 0
+    largest = Math.max(largest, bytes)
+    hasLayout ||= isReserved(write.key)
+    if (isNoted) {
+      notes++
+      noteBytes += bytes
+    } else storedBytes += bytes
   }
+  const count = Math.max(notes, writes.length - notes)
+  if (count > limits.writesPerEntryMax)
+    return failure('TOO_LARGE', `${count} keys to change; the limit is ${limits.writesPerEntryMax}`)
   const keyBytesMax = limits.commandKeyBytesMax
   if (keyBytes > keyBytesMax)
     return failure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
-  if (bytes <= limits.valueBytesMax) return null
-  const message = `transaction: its values have ${bytes} bytes; the limit is ${limits.valueBytesMax}`
-  return failure('TOO_LARGE', message)
+  const bytesMax = limits.valueBytesMax
+  const layoutBytes = hasLayout ? bytesMax * LAYOUT_SHARE : 0
+  if (Math.max(largest, noteBytes, storedBytes - layoutBytes) <= bytesMax) return null
+  const bytes = Math.max(noteBytes, storedBytes)
+  return failure('TOO_LARGE', `transaction: its values have ${bytes} bytes; the limit is ${bytesMax}`)
 }
 
 function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {

@@ -2,7 +2,7 @@
 // disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
 // that it has not written to the disk yet.
 import { OPERATORS } from '../../protocol/access.ts'
-import { isReserved } from '../../protocol/collections.ts'
+import { isNote, isReserved } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
@@ -82,7 +82,7 @@ export class MemoryStore implements CleanStore {
     for (const { key, value, expiresAtWallMs } of entry.writes) {
       const stored = this.#items.get(key)
       const version = versionOfWrite(entry, i++)
-      if (stored !== undefined && stored.version > version) continue
+      if (isNote(key) || (stored !== undefined && stored.version > version)) continue
       if (value === null) this.#delete(key)
       else this.#put(key, { value, version, expiresAtWallMs })
     }

@@ -1,7 +1,9 @@
 /** Commands on keys of any type, and on their time to live. */
+
 import { rootOf } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { ALL_KEYS, type Command, keyAt, keysFrom, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
+import { copyKey } from '../copy-key.ts'
 import { areaOf } from '../databases.ts'
 import { encodingOf } from '../encodings.ts'
 import { integer } from '../numbers.ts'
@@ -80,7 +82,7 @@ function rename(space: Space, args: Args, onlyIfFree: boolean): boolean {
   if (space.item(from) === null) throw new ReplyError(NO_KEY)
   if (onlyIfFree && space.item(to) !== null) return false
   if (from === to) return true
-  space.copy(from, to)
+  copyKey(space, from, to)
   space.delete(from)
   return true
 }
@@ -98,7 +100,7 @@ const copy: Run = (space, args, reply) => {
   const [from, to] = [keyAt(args, 1), keyAt(args, 2)]
   if (from === to) throw new ReplyError('ERR source and destination objects are the same')
   if (space.item(from) === null || (!replace && space.item(to) !== null)) return reply.integer(0)
-  space.copy(from, to)
+  copyKey(space, from, to)
   reply.integer(1)
 }
 

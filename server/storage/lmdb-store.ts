@@ -26,7 +26,7 @@ import {
   SOONEST,
   scanStart,
 } from '../../chain/store/memory-store.ts'
-import { isReserved, RESERVED } from '../../protocol/collections.ts'
+import { isNote, isReserved, RESERVED } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite, type Write } from '../../protocol/entry.ts'
 import {
@@ -150,7 +150,10 @@ export class LmdbStore implements DurableStore {
 
   apply(entry: Entry): void {
     let i = 0
-    for (const write of entry.writes) this.#write(write.key, write, versionOfWrite(entry, i++))
+    for (const write of entry.writes) {
+      const version = versionOfWrite(entry, i++)
+      if (!isNote(write.key)) this.#write(write.key, write, version)
+    }
     this.#sessions.apply(entry, this.#onSessionTouched)
     this.#applied = { epoch: entry.epoch, seq: entry.seq }
     this.#active.touch()

@@ -3,7 +3,7 @@
  * unknown, and no operation marks it. So a state of the model is the set of all contents that the keys may
  * have.
  */
-import { partIn, partsOf, rootOf } from '../../protocol/collections.ts'
+import { isNote, partIn, partsOf, rootOf } from '../../protocol/collections.ts'
 import type { Mutation, Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
 import { momentOf } from '../../redis/space.ts'
@@ -171,6 +171,7 @@ function changed(before: Content, writes: readonly Mutation[]): Content {
   if (writes.length === 0) return before
   const content = new Map(before)
   for (const write of writes) {
+    if (isNote(write.key)) continue
     if (write.type === 'delete') {
       content.delete(write.key)
       continue
