@@ -28,12 +28,14 @@ export const AREA_END = asKey('\0catenary\x01')
 const PART = `${AREA}p`
 const TOMBSTONE_PREFIX = `${AREA}g`
 export const TOMBSTONES = asKey(TOMBSTONE_PREFIX)
+/** The prefix of the keys of all trim records (see `trimOf`). */
+export const TRIMS = asKey(`${AREA}t`)
 const NOTE = `${AREA}n`
 /** The prefix of the notes that hide the write of a part from watchers. */
 const SILENCE = `${NOTE}-`
 /**
  * Returns a key for the store's internal use, which no client can write. `name` must not begin with `p`,
- * `g` or `n`, because those prefixes are taken by parts, tombstones and notes.
+ * `g`, `t` or `n`, because those prefixes are taken by parts, tombstones, trim records and notes.
  */
 export const asReserved = (name: string): Key => asKey(AREA + name)
 /**
@@ -148,10 +150,24 @@ export const partsOf = (key: Key, born: Seq): Key => asKey(PART + payloadOf(key,
 export const tombstoneOf = (key: Key, born: Seq): Key => asKey(TOMBSTONE_PREFIX + payloadOf(key, born))
 
 /**
- * Given the key of a tombstone (the record of a deleted collection), returns the common prefix of the keys
- * that store that collection's contents.
+ * Returns the key of a trim record. It exists while a living collection has parts that a large trim has made
+ * unreachable, and that still have to be removed from the store.
  */
-export const partsIn = (tombstone: Key): Key => asKey(PART + tombstone.slice(TOMBSTONE_PREFIX.length))
+export const trimOf = (key: Key, born: Seq): Key => asKey(TRIMS + payloadOf(key, born))
+
+/** Returns the collection that the key of a trim record names. */
+export function collectionOfTrim(record: Key): { readonly key: Key; readonly born: Seq } {
+  const bornAt = record.length - NUMBER_BYTES
+  let born = 0
+  for (let i = bornAt; i < record.length; i++) born = born * 0x100 + record.charCodeAt(i)
+  return { key: asKey(record.slice(TRIMS.length + 2, bornAt)), born: asSeq(born) }
+}
+
+/** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
+export const partsIn = (record: Key): Key => asKey(PART + record.slice(TOMBSTONE_PREFIX.length))
+
+/** Given the common prefix of a collection's parts, returns the key of its trim record. */
+export const trimBeside = (siblings: Key): Key => asKey(TRIMS + siblings.slice(PART.length))
 
 /** Whether a write with this key is a note, which no store keeps. */
 export const isNote = (key: Key): boolean => key.charCodeAt(0) === 0 && key.startsWith(NOTE)

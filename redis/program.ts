@@ -38,6 +38,7 @@ import type { Scripts } from './scripts.ts'
 import type { ListenerServices, RedisSession } from './session.ts'
 import { LIMITS } from './settings.ts'
 import { Space } from './space.ts'
+import { cleanTrimmed } from './trim-cleaners.ts'
 
 /**
  * The properties of a client's connection that affect the replies to its commands, such as its RESP version
@@ -152,6 +153,8 @@ export function runProgram(
   longReads?: LongReads,
 ): ProgramOutcome {
   try {
+    if (state.trimBudget !== undefined)
+      return { writes: cleanTrimmed(call.keys, state, state.trimBudget), reply: new Uint8Array(0) }
     const program = call instanceof Program ? call : decodeProgram(call, state)
     for (const [key, version] of program.watched)
       if ((inStore(() => state.newest(key))?.version ?? null) !== version)

@@ -11,7 +11,7 @@ export interface Pace {
 }
 
 /** The throttles of a head's background work in one epoch (see `background.ts`). */
-export type Background = Readonly<Record<'expiry' | 'parts' | 'sessions', Pace>>
+export type Background = Readonly<Record<'expiry' | 'parts' | 'trims' | 'sessions', Pace>>
 
 declare module '../state.ts' {
   interface Extensions {
@@ -21,4 +21,9 @@ declare module '../state.ts' {
 
 const newPace = (): Pace => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
 
-export const newBackground = (): Background => ({ expiry: newPace(), parts: newPace(), sessions: newPace() })
+export const newBackground = (): Background => ({
+  expiry: newPace(),
+  parts: newPace(),
+  trims: newPace(),
+  sessions: newPace(),
+})

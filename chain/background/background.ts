@@ -1,6 +1,6 @@
 /**
- * The head's background work: it deletes expired keys, the parts of deleted collections, and idle client
- * sessions (ARCHITECTURE §3.2).
+ * The head's background work: it deletes expired keys, the parts of deleted or trimmed collections, and
+ * idle client sessions (ARCHITECTURE §3.2).
  *
  * Each kind of work runs in steps, and each step has a `Budget`. A kind runs at most one step in an iteration
  * of the event loop, and has its own throttle, so it never waits for the backlog of another kind. Each step
@@ -8,6 +8,7 @@
  * belong to another chain.
  */
 import { deleteDeadParts } from '../collections/collections.ts'
+import { deleteTrimmedParts } from '../collections/trims.ts'
 import type { Outbox } from '../events.ts'
 import { expireKeys } from '../expiry/expiry.ts'
 import { endsItsWork } from '../leaving/leaving.ts'
@@ -22,6 +23,7 @@ type Step = (replica: Replica, out: Outbox) => boolean
 const STEPS = [
   ['expiry', expireKeys],
   ['parts', deleteDeadParts],
+  ['trims', deleteTrimmedParts],
   ['sessions', endIdleSessions],
 ] as const satisfies readonly (readonly [keyof Background, Step])[]
 

@@ -8,6 +8,7 @@ import {
   rootOf,
   subjectOf,
   TOMBSTONES,
+  TRIMS,
 } from '../../protocol/collections.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
@@ -21,10 +22,12 @@ import { asMillis, type Key } from '../../protocol/ids.ts'
  * - A deleted or replaced collection appears as one delete of its key, or as the new value.
  * - Parts that hold no member, such as the order of a sorted set, are omitted.
  * - A note appears as the part that it is about, in place of any write of that part.
+ * - The members that a large trim has removed appear when the head deletes them.
  * - Tombstones, and the later deletions of their parts, are omitted.
  */
 export function shownWrites(writes: readonly Write[]): readonly Write[] {
   if (!writes.some(({ key }) => isReserved(key))) return writes
+  if (isTrimStep(writes)) return withNotesApplied(writes).filter(({ key }) => partIn(key)?.type != null)
   /**
    * The writes to parts of collections, such as fields of a hash. They are grouped by the key prefix that all
    * parts of one collection share.
@@ -67,3 +70,7 @@ function withNotesApplied(writes: readonly Write[]): readonly Write[] {
     .filter(({ key }) => !noted.has(key) && !isSilence(key))
     .map((write) => (isNote(write.key) ? { ...write, key: subjectOf(write.key) } : write))
 }
+
+/** Whether these are the writes of a background step after a trim: a trim record, and no root. */
+const isTrimStep = (writes: readonly Write[]): boolean =>
+  writes.every(({ key }) => isReserved(key)) && writes.some(({ key }) => key.startsWith(TRIMS))

@@ -12,6 +12,7 @@ import {
   type Versioned,
 } from '../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
+import type { Budget } from '../background/budget.ts'
 import { failure } from '../commands/refusals.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { CleanStore, StoredItem } from '../store/clean-store.ts'
@@ -54,6 +55,11 @@ export interface ProgramState {
   readonly isCommitted?: true
   /** If absent, the program may use only its declared keys. */
   readonly undeclared?: UndeclaredKeys | undefined
+  /**
+   * Set if no client has made the call. The runner must then delete parts that a large trim has left of the
+   * call's key, within this budget (`collections/trims.ts`).
+   */
+  readonly trimBudget?: Budget
 }
 
 export interface ProgramOutcome {

@@ -1,4 +1,4 @@
-import { AREA_END, isReserved, partIn } from '../../protocol/collections.ts'
+import { AREA_END, isReserved, partIn, trimBeside } from '../../protocol/collections.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { type DirtyVersion, type Log, versionedOf } from '../log.ts'
@@ -111,8 +111,10 @@ function dirtyKeysNear(log: Log, prefix: Key): Iterable<Key> {
   const part = partIn(prefix)
   if (part === null) return log.dirtyKeys()
   const keys = new Set<Key>()
-  for (const { seq } of log.dirtyVersions(part.key) ?? [])
-    for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
+  // An entry that changes a part of a living collection also writes the root or the trim record.
+  for (const written of [part.key, trimBeside(part.siblings)])
+    for (const { seq } of log.dirtyVersions(written) ?? [])
+      for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
   return keys
 }
 

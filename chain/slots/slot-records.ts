@@ -2,7 +2,7 @@
  * The records in which a chain stores the state of its slot moves. They are ordinary data under reserved
  * keys, so they are replicated, persisted and recovered like any other key.
  */
-import { asReserved, isReserved, partIn, partsIn, TOMBSTONES } from '../../protocol/collections.ts'
+import { asReserved, isReserved, partIn, partsIn, TOMBSTONES, TRIMS } from '../../protocol/collections.ts'
 import type { FeedMove } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId, Epoch, Key, Position, Seq } from '../../protocol/ids.ts'
@@ -114,6 +114,6 @@ export function feedMoveAt({ writes, copied }: Entry): FeedMove | null {
 /** Returns the slot of any stored key, or null for a record of the chain itself, which never moves. */
 export function slotOfStored(key: Key): number | null {
   if (!isReserved(key)) return slotOf(key)
-  const part = partIn(key.startsWith(TOMBSTONES) ? partsIn(key) : key)
+  const part = partIn(key.startsWith(TOMBSTONES) || key.startsWith(TRIMS) ? partsIn(key) : key)
   return part === null ? null : slotOf(part.key)
 }

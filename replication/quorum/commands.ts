@@ -33,6 +33,8 @@ export type QuorumCommand =
    * need not list them, because every replica finds the same parts in its store.
    */
   | { readonly type: 'empty-tombstones' }
+  /** Deletes some of the parts that a large trim has left behind. Every replica finds the same ones. */
+  | { readonly type: 'finish-trims' }
   /** Expires client sessions that have been idle for too long. */
   | { readonly type: 'expire-sessions'; readonly sessions: readonly SessionId[] }
 
@@ -49,6 +51,7 @@ const KIND = {
   usersWrite: 3,
   'empty-tombstones': 4,
   orderedWrite: 5,
+  'finish-trims': 6,
 } as const
 /** Stands for "no session", because sessions start from 1. */
 const NO_SESSION = 0
@@ -76,6 +79,7 @@ export function encodeCommand(command: QuorumCommand): Uint8Array {
       to.list(command.keys, writeKey)
       break
     case 'empty-tombstones':
+    case 'finish-trims':
       break
     case 'expire-sessions':
       to.list(command.sessions, (each, session) => each.count(session))
@@ -108,6 +112,8 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
       return { type: 'expire', wallMs: reader.millis(), keys: reader.list(readKey) }
     case KIND['empty-tombstones']:
       return { type: 'empty-tombstones' }
+    case KIND['finish-trims']:
+      return { type: 'finish-trims' }
     case KIND['expire-sessions']:
       return { type: 'expire-sessions', sessions: reader.list((each) => asSessionId(each.count())) }
     default:

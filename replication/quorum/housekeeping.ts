@@ -1,12 +1,12 @@
 /**
  * The leader's background work, as at a chain's head. It proposes commands that delete expired keys, delete
- * the parts of deleted collections, and expire idle client sessions.
+ * the parts of deleted or trimmed collections, and expire idle client sessions.
  */
 import { Budget } from '../../chain/background/budget.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { idleSessions } from '../../chain/sessions/idle-sessions.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
-import { TOMBSTONES } from '../../protocol/collections.ts'
+import { TOMBSTONES, TRIMS } from '../../protocol/collections.ts'
 import type { Key, Millis, SessionId } from '../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -49,8 +49,9 @@ export class Housekeeping {
     const commands: QuorumCommand[] = []
     const keys = expiredKeys(store, new Budget(limits), wallMs)
     if (keys.length > 0) commands.push({ type: 'expire', wallMs, keys })
-    if (store.hasParts && store.scan({ prefix: TOMBSTONES, after: null, limit: 1 }).length > 0)
-      commands.push({ type: 'empty-tombstones' })
+    const hasAny = (prefix: Key) => store.hasParts && store.scan({ prefix, after: null, limit: 1 }).length > 0
+    if (hasAny(TOMBSTONES)) commands.push({ type: 'empty-tombstones' })
+    if (hasAny(TRIMS)) commands.push({ type: 'finish-trims' })
     const sessions = this.#idleSessions(store, limits, nowMs)
     if (sessions.length > 0) commands.push({ type: 'expire-sessions', sessions })
     this.#pending = commands.length

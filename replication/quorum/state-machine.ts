@@ -5,6 +5,7 @@
  */
 import { Budget } from '../../chain/background/budget.ts'
 import { deadKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
+import { trimStep } from '../../chain/collections/trims.ts'
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { failure } from '../../chain/commands/refusals.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
@@ -14,6 +15,7 @@ import { shareOf } from '../../chain/sessions/quotas.ts'
 import { refuseUnlessLogged } from '../../chain/sessions/write-order.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
+import { TRIMS } from '../../protocol/collections.ts'
 import { type Failure, isExpired, type WriteResult } from '../../protocol/commands.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
 import { asMillis, type Key, type Position } from '../../protocol/ids.ts'
@@ -64,6 +66,8 @@ export function applied(
       )
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
+    case 'finish-trims':
+      return { entry: { ...emptyEntry(at), writes: trimWrites(store, at, rules) }, answer: null }
     case 'expire-sessions':
       return { entry: { ...emptyEntry(at), sessions: { expired: command.sessions } }, answer: null }
     default:
@@ -85,6 +89,17 @@ function withTombstones(store: CleanStore, writes: readonly Write[]): readonly W
 }
 
 const tombstone = (key: Key): Write => ({ key, value: null, expiresAtWallMs: asMillis(0) })
+
+function trimWrites(store: CleanStore, { seq }: Position, { limits, programRunner }: Rules): Write[] {
+  const [record] = store.scan({ prefix: TRIMS, after: null, limit: 1 })
+  if (record === undefined) return []
+  const keys: Parameters<typeof trimStep>[1] = {
+    newest: (key) => store.get(key),
+    newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
+    seq,
+  }
+  return trimStep(record.key, keys, programRunner, new Budget(limits))
+}
 
 function appliedWrite(
   store: CleanStore,

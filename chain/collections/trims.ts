@@ -1,0 +1,73 @@
+/**
+ * Finishes large trims, such as an `LTRIM` of a million items. The command only makes the trimmed parts
+ * unreachable, and writes a *trim record* for its collection. While that record exists, the head runs steps
+ * that delete such parts. The program runner does each step, because only it knows the collection's layout.
+ *
+ * A step changes nothing that a reader can see, so it does not write the root. Every step writes the record.
+ */
+import { collectionOfTrim, rootOf, TRIMS } from '../../protocol/collections.ts'
+import type { Write } from '../../protocol/entry.ts'
+import { asMillis, type Key } from '../../protocol/ids.ts'
+import { Budget } from '../background/budget.ts'
+import type { Outbox } from '../events.ts'
+import type { ProgramRunner, ProgramState } from '../programs/programs.ts'
+import { newestPage } from '../scans/newest-page.ts'
+import { ownKeys } from '../slots/slot-owner.ts'
+import type { Replica } from '../state.ts'
+import { appendAtHead, newestOf } from '../write-path.ts'
+
+const NEVER = asMillis(0)
+const NO_PAYLOAD = new Uint8Array(0)
+/** The head looks at this many records to find one that it may work on. */
+const RECORDS_LOOKED_AT = 64
+
+/**
+ * Returns the writes of the next step for one trim record.
+ *
+ * @param keys - the newest versions. Expired keys must be included: until its deletion is in the log, a
+ * collection may still be alive for a later head whose clock is behind.
+ */
+export function trimStep(
+  record: Key,
+  keys: Pick<ProgramState, 'newest' | 'newestFrom' | 'seq'>,
+  programRunner: ProgramRunner,
+  budget: Budget,
+): Write[] {
+  const { key, born } = collectionOfTrim(record)
+  const found = keys.newest(key)
+  // If the collection has ended, its tombstone covers all its parts.
+  if (found === null || rootOf(found.value)?.born !== born)
+    return [{ key: record, value: null, expiresAtWallMs: NEVER }]
+  const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
+  return programRunner(call, { trimBudget: budget, wallMs: NEVER, ...keys }).writes.map((write) => ({
+    key: write.key,
+    value: write.type === 'put' ? write.value : null,
+    expiresAtWallMs: NEVER,
+  }))
+}
+
+/** Runs one step of background work. @returns whether trimmed parts may be left. */
+export function deleteTrimmedParts(replica: Replica, out: Outbox): boolean {
+  const { store, log, limits } = replica
+  if (!store.hasParts) return false
+  const isOwn = ownKeys(replica)
+  const record = store
+    .scan({ prefix: TRIMS, after: null, limit: RECORDS_LOOKED_AT })
+    .find(({ key }) => isOwn?.(key) !== false && newestOf(replica, key) !== null)
+  if (record === undefined) return false
+  // A step must see the uncommitted writes, too:
+  // 1. A trim cuts off the end of a list.
+  // 2. A push writes one of the trimmed parts again, and has not committed yet.
+  // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
+  // Rule: trims-see-the-clean-store
+  const newest = (key: Key) => newestOf(replica, key)
+  const keys = {
+    newest,
+    newestFrom: (options: Parameters<ProgramState['newestFrom']>[0]) =>
+      newestPage(replica, options, (key) => log.newestDirtyVersion(key)).items,
+    seq: log.last,
+  }
+  const writes = trimStep(record.key, keys, replica.programRunner, new Budget(limits))
+  if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
+  return writes.length > 0
+}
