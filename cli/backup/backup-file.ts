@@ -18,6 +18,7 @@ import {
   chainHeadSchema,
   countItems,
   encodeJson,
+  FORMAT,
   jsonOf,
   MAGIC,
   readBlocks,
@@ -246,7 +247,7 @@ class Order {
  */
 function headOf(block: Block): BackupHead {
   const { format } = jsonOf(v.object({ format: v.number() }), block)
-  if (format !== 1 && format !== 2)
-    throw new BackupDamagedError(`it has format ${format}, and this program reads formats 1 and 2`)
+  if (format < 1 || format > FORMAT)
+    throw new BackupDamagedError(`it has format ${format}, and this program reads formats 1 to ${FORMAT}`)
   return jsonOf(backupHeadSchema, block)
 }

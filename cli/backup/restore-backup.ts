@@ -1,11 +1,12 @@
 import type { Client } from '../../client/index.ts'
 import { isReserved } from '../../protocol/collections.ts'
-import { decodeItems } from '../../server/backup/format.ts'
+import { chainHeadSchema, decodeItems, jsonOf } from '../../server/backup/format.ts'
 import { Importer, storeOver } from '../records/importer.ts'
 import type { Progress } from '../records/progress.ts'
 import type { ImportRecord } from '../records/record.ts'
 import { readBackup } from './backup-file.ts'
-import { SavedCollections } from './saved-collections.ts'
+import { SavedMembers } from './saved-members.ts'
+import { SavedParts } from './saved-parts.ts'
 
 interface Restored {
   readonly stored: number
@@ -32,12 +33,15 @@ export async function restoreBackup(
     for (const record of made) await importer.put(++records, record)
     if (importer.error !== null) throw importer.error
   }
-  let collections = new SavedCollections()
+  let collections: SavedMembers | SavedParts = new SavedMembers()
   try {
     await readBackup(path, {
       onBytes: (count) => progress?.addBytes(count),
-      onBlock: async ({ type, payload }) => {
-        if (type === 'chain') collections = new SavedCollections()
+      onBlock: async (block) => {
+        const { type, payload } = block
+        if (type === 'chain')
+          collections =
+            jsonOf(chainHeadSchema, block).format === undefined ? new SavedParts() : new SavedMembers()
         if (type === 'chain-end') await put(collections.end())
         if (type !== 'items') return
         for (const item of decodeItems(payload)) {

@@ -15,6 +15,7 @@ import {
   chainHeadSchema,
   countItems,
   encodeJson,
+  FORMAT,
   jsonOf,
   readBlocks,
 } from '../../server/backup/format.ts'
@@ -97,11 +98,8 @@ async function takeOnce(
   if (chains.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
   const { clusterId } = tree.options
   const begunAt = new Date().toISOString()
-  const head: BackupHead = { format: 1, clusterId, begunAt, chains }
-  const writer = await BackupWriter.create(
-    path,
-    znodes === null ? head : { ...head, format: 2, znodes: znodes.count },
-  )
+  const head: BackupHead = { format: FORMAT, clusterId, begunAt, chains }
+  const writer = await BackupWriter.create(path, znodes === null ? head : { ...head, znodes: znodes.count })
   try {
     for (const block of znodes?.blocks ?? []) await writer.write(encodeJson('znodes', block))
     const heads: ChainHead[] = []
@@ -177,7 +175,11 @@ export function sourcesOf({ chains, servers }: BackedUp, chain: string): Source[
 
 async function copyFrom(writer: BackupWriter, source: Source, copy: Copy): Promise<ChainHead> {
   const { chain, clusterId, told } = copy
-  const response = await askServer(source, `/backup?chain=${encodeURIComponent(chain)}`, copy)
+  const response = await askServer(
+    source,
+    `/backup?chain=${encodeURIComponent(chain)}&format=${FORMAT}`,
+    copy,
+  )
   let head: ChainHead | null = null
   let [items, keys] = [0, 0]
   for await (const block of readBlocks(response)) {

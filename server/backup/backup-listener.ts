@@ -1,21 +1,22 @@
 /**
- * `GET /backup?chain=c0` streams a chain's whole state at one seq, while the server keeps serving. The
- * committed state of a serving member has every write that was acknowledged before the request, because the
- * ack passes every member on its way to the head. The member must have its lease, or send a barrier through
- * the chain first.
+ * `GET /backup?chain=c0&format=3` streams a chain's whole state at one seq, while the server keeps serving.
+ * The committed state of a serving member has every write that was acknowledged before the request, because
+ * the ack passes every member on its way to the head. The member must have its lease, or send a barrier
+ * through the chain first.
  */
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { slotOfStored } from '../../chain/slots/slot-records.ts'
-import { asChainId, asKey, type ChainId, type Key } from '../../protocol/ids.ts'
-import { rangesHave, sumOver } from '../../protocol/slots.ts'
+import type { StoredItem } from '../../chain/store/clean-store.ts'
+import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
+import { sumOver } from '../../protocol/slots.ts'
 import type { Route } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { DataServer } from '../data-server.ts'
 import { keepWaiting, sizesOf } from '../status/slot-usage.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
-import { type ChainHead, encodeItems, encodeJson, ITEMS_BYTES } from './format.ts'
+import { type ChainHead, encodeItems, encodeJson, FORMAT, ITEMS_BYTES } from './format.ts'
+import { savedItems } from './saved-items.ts'
 
 /**
  * Most backups that may run at the same time. They are limited because the store's file cannot reuse freed
@@ -29,6 +30,8 @@ const STALLED_MS = 30_000
  * the whole chain. This is the timeout for that check.
  */
 const CATCH_UP_MS = 3000
+/** One iteration of the event loop reads at most this many items. */
+const PAGE_ITEMS_MAX = 1024
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
 export function backupRoute(options: {
@@ -41,6 +44,12 @@ export function backupRoute(options: {
   return async (request, response, query) => {
     const refuse = (status: number, why: string) => void response.writeHead(status, TEXT).end(`${why}\n`)
     if (request.method !== 'GET') return refuse(405, 'only GET')
+    // An earlier `catenary backup` would write these items into a file that claims to have an older format.
+    if (query.get('format') !== String(FORMAT))
+      return refuse(
+        400,
+        `this server writes backups of format ${FORMAT}: use \`catenary backup\` of its version`,
+      )
     const name = query.get('chain') ?? ''
     if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
     const unsure = await catchUp(server, asChainId(name))
@@ -116,7 +125,16 @@ function begin(
   const { epoch, seq } = snapshot.applied
   const slots = hosted.config?.slots ?? []
   return {
-    head: { chain: name, clusterId, server: server.id, epoch, seq, keys: snapshot.keyCount, slots },
+    head: {
+      chain: name,
+      clusterId,
+      server: server.id,
+      epoch,
+      seq,
+      keys: snapshot.keyCount,
+      slots,
+      format: FORMAT,
+    },
     snapshot,
     holdsForeign,
   }
@@ -135,15 +153,11 @@ async function stream(
   response.once('close', () => gone.abort(new Error('the reader has gone')))
   response.write(encodeJson('chain', head))
   let items = 0
-  for (let after: Key | null = null; ; ) {
+  const source = savedItems(snapshot, head.slots)
+  for (;;) {
     const begunMs = performance.now()
-    const found = snapshot.page(after, ITEMS_BYTES)
-    const last = found.at(-1)
-    if (last === undefined) break
-    after = last.key
-    // Skip the chain's records of slot moves, which mean nothing in another cluster. Also skip keys of other
-    // chains' slots, which a move has copied here or left behind.
-    const page = found.filter(({ key }) => rangesHave(head.slots, slotOfStored(key) ?? -1))
+    const page = nextPage(source)
+    if (page === null) break
     items += page.length
     const block = encodeItems(page)
     const tookMs = performance.now() - begunMs
@@ -156,4 +170,17 @@ async function stream(
   }
   response.end(encodeJson('chain-end', { chain: head.chain, items }))
   return items
+}
+
+/** Takes the items of one block. @returns null at the end. */
+function nextPage(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
+  const page: StoredItem[] = []
+  for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEMS_BYTES; count++) {
+    const next = source.next()
+    if (next.done === true) return count === 0 ? null : page
+    if (next.value === null) continue
+    page.push(next.value)
+    bytes += next.value.key.length + next.value.value.length
+  }
+  return page
 }

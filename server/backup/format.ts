@@ -8,25 +8,36 @@
  *
  * `head`, `znodes`, `chain`, `chain-end` and `end` are JSON. A server streams one chain, from `chain` to
  * `chain-end`; the client adds the rest.
+ *
+ * A collection is an item with its type and size, which is followed by one item for each member, in the
+ * collection's order. Before format 3, a backup held the parts of collections as the store had them.
  */
 
 import { crc32 } from 'node:zlib'
 import * as v from 'valibot'
 import type { StoredItem } from '../../chain/store/clean-store.ts'
-import { isReserved } from '../../protocol/collections.ts'
-import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import {
+  type CollectionType,
+  isReserved,
+  RESERVED,
+  type Root,
+  rootOf,
+  rootToBytes,
+} from '../../protocol/collections.ts'
+import { asKey, asMillis, asSeq, NO_SEQ } from '../../protocol/ids.ts'
 import { count, type Parsed, parseJsonOrThrow, type Schema, slotRanges } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 
 export const MAGIC = Buffer.from('CTNRYBK1', 'latin1')
+export const FORMAT = 3
 
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]
 
 export type BackupHead = Parsed<typeof backupHeadSchema>
 export const backupHeadSchema = v.object({
-  /** The version of the file format. A file of version 2 may also contain the coordinators' znodes. */
-  format: v.picklist([1, 2]),
+  /** The version of the file format. From version 2 on, a file may also contain the coordinators' znodes. */
+  format: v.picklist([1, 2, FORMAT]),
   clusterId: v.string(),
   /** An ISO 8601 time. */
   begunAt: v.string(),
@@ -64,6 +75,8 @@ export const chainHeadSchema = v.object({
   keys: count,
   /** The slots that the chain owned at that time. Absent in backups of older releases. */
   slots: v.exactOptional(slotRanges),
+  /** The format of the chain's items. Absent if the server had an earlier build, which sends parts. */
+  format: v.exactOptional(v.literal(FORMAT)),
 })
 
 export type ChainEnd = Parsed<typeof chainEndSchema>
@@ -152,6 +165,30 @@ export function* decodeItems(payload: Buffer): Generator<StoredItem, void> {
     at = end
   }
 }
+
+/** Returns the item that begins a collection. Its value is a root that has only the type and the size. */
+export const savedCollection = (item: StoredItem, { type, counts }: Root): StoredItem => ({
+  ...item,
+  value: rootToBytes({ type, born: NO_SEQ, counts: counts.slice(0, 1) }),
+})
+
+/** Returns the type of the collection that an item begins, or null for a plain value. */
+export const collectionIn = ({ value }: StoredItem): CollectionType | null => rootOf(value)?.type ?? null
+
+/**
+ * Returns the item for one member. Its key is one that no client can write. The items of a list have no name,
+ * and a member of a sorted set has its score as text.
+ */
+export const savedMember = (name: string, value: Uint8Array): StoredItem => ({
+  key: asKey(RESERVED + name),
+  value,
+  version: NO_SEQ,
+  expiresAtWallMs: asMillis(0),
+})
+
+/** Returns the name of the member that an item holds, or null if the item is a key. */
+export const memberNameIn = ({ key }: StoredItem): string | null =>
+  key.startsWith(RESERVED) ? key.slice(RESERVED.length) : null
 
 /** Counts the items of a block, and the keys that clients see among them. */
 export function countItems(payload: Buffer): { readonly items: number; readonly keys: number } {

@@ -25,8 +25,9 @@ export interface StoreSnapshot {
    * Returns the items after `after` in byte order, until they have `bytesMax` bytes; none at the end. A page
    * of very small items ends earlier.
    *
+   * @param prefix - only keys that begin with it are returned. Default: all keys.
    * @throws if the store was closed.
    */
-  page(after: Key | null, bytesMax: number): StoredItem[]
+  page(after: Key | null, bytesMax: number, prefix?: Key): StoredItem[]
   close(): void
 }

@@ -372,9 +372,9 @@ export class LmdbStore implements DurableStore {
     return {
       applied,
       keyCount,
-      page: (after, bytesMax) => {
+      page: (after, bytesMax, prefix = asKey('')) => {
         if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
-        const options = { prefix: asKey(''), after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
+        const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
         const stored = reading === null ? null : this.#file.items.from(scanStart(options), reading)
         return scanLayers(layers, stored, options)
       },

@@ -37,9 +37,9 @@ const PATHS = [
   '/__proto__',
   '/constructor',
   '/backup',
-  '/backup?chain=',
-  '/backup?chain=../..',
-  '/backup?chain=c9',
+  '/backup?format=3&chain=',
+  '/backup?format=3&chain=../..',
+  '/backup?format=3&chain=c9',
   `/${'x'.repeat(9000)}`,
   `/?${'a&'.repeat(2000)}`,
 ]

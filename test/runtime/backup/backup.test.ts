@@ -9,7 +9,7 @@ import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readBackup, targetOf } from '../../../cli/backup/backup-file.ts'
 import { restoreBackup } from '../../../cli/backup/restore-backup.ts'
-import { SavedCollections } from '../../../cli/backup/saved-collections.ts'
+import { SavedParts } from '../../../cli/backup/saved-parts.ts'
 import { takeBackup } from '../../../cli/backup/take-backup.ts'
 import type { ClusterTree } from '../../../cli/cluster-tree.ts'
 import { type Client, connect } from '../../../client/index.ts'
@@ -290,11 +290,16 @@ describe('a backup', () => {
     await check(Buffer.concat([sound, Buffer.from('x')]), 'one byte more')
   })
 
+  test('is refused to an earlier build, which would misread it', async () => {
+    const response = await fetch(`http://127.0.0.1:${from.http.port}/backup?chain=c0`)
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('of format 3')])
+  })
+
   test('comes from a server without a lease where the whole chain answers it, and else is refused', async () => {
     const { server, http, tree } = from
     server.renewLease(0)
     const ask = async () => {
-      const response = await fetch(`http://127.0.0.1:${http.port}/backup?chain=c0`)
+      const response = await fetch(`http://127.0.0.1:${http.port}/backup?chain=c0&format=3`)
       return [response.status, (await response.text()).slice(0, 80)]
     }
     expect(await ask()).toEqual([200, expect.stringContaining('"chain":"c0"')])
@@ -384,7 +389,7 @@ test('collections come back as they were, in a cluster with other data, other se
   }
 })
 
-test('fields that a dead hash has left are not restored, nor those of an older hash of the same key', () => {
+test('an old backup brings back no fields that a deleted hash of the same key has left', () => {
   const [key, value, version] = [asKey('h'), Buffer.from('v'), asSeq(9)]
   const item = (of: string, expiresAtWallMs = 0) => ({
     key: asKey(of),
@@ -393,7 +398,7 @@ test('fields that a dead hash has left are not restored, nor those of an older h
     expiresAtWallMs: asMillis(expiresAtWallMs),
   })
   const field = (born: number, name: string) => item(`${partsOf(key, asSeq(born))}${MEMBERS.hash}1234${name}`)
-  const hashes = new SavedCollections()
+  const hashes = new SavedParts()
   const records = [item(tombstoneOf(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
     (each) => hashes.take(each),
   )

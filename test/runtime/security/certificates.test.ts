@@ -94,7 +94,7 @@ test('the cluster’s tree opens to members alone', async () => {
 })
 
 test('http listeners', async () => {
-  const paths = ['/healthz', '/status', '/backup?chain=c0']
+  const paths = ['/healthz', '/status', '/backup?chain=c0&format=3']
   const codes = (who: Certificate) => Promise.all(paths.map((path) => get(who, path)))
   expect(await codes(MEMBER)).toEqual([200, 200, 200])
   expect(await codes(ANN)).toEqual([200, 200, 403])

@@ -1,29 +1,18 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
-import {
-  type CollectionType,
-  type Part,
-  partIn,
-  partsIn,
-  RESERVED,
-  rootOf,
-  TOMBSTONES,
-} from '../../protocol/collections.ts'
+import { partsIn, RESERVED, TOMBSTONES } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { type OldPart, oldPartIn, oldTypeOf } from '../../protocol/old-layout.ts'
 import { MemberBatch } from '../records/member-batch.ts'
 import type { ImportRecord, MembersRecord } from '../records/record.ts'
-
-/** A stored item that holds one member of a collection, such as a field of a hash. */
-type MemberPart = Part & { readonly type: CollectionType }
-const isMember = (part: Part): part is MemberPart => part.type !== null
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
- * Converts the items of one chain in a backup to the records that `import` stores. The items arrive in key
- * order. In that order, the markers of deleted collections (tombstones) come before all collection members,
- * and the members of each collection are adjacent.
+ * Converts the items of one chain in a backup of an earlier build to the records that `import` stores. Such a
+ * backup holds the store's own items, in key order. In that order, the markers of deleted collections
+ * (tombstones) come before all collection members, and the members of each collection are adjacent.
  */
-export class SavedCollections {
+export class SavedParts {
   /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */
   readonly #dead = new Set<Key>()
   /** The collection whose members are being read. */
@@ -37,9 +26,8 @@ export class SavedCollections {
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
   take(item: StoredItem): ImportRecord[] {
     const { key } = item
-    const part = partIn(key)
-    if (part !== null)
-      return isMember(part) && !this.#dead.has(part.siblings) ? this.#takeMember(part, item.value) : []
+    const part = oldPartIn(key)
+    if (part !== null) return this.#takeMember(part, item.value)
     if (key.startsWith(TOMBSTONES)) {
       this.#dead.add(partsIn(key))
       return []
@@ -56,7 +44,8 @@ export class SavedCollections {
     return [...this.#close(), ...this.#early]
   }
 
-  #takeMember({ key, siblings, type, member }: MemberPart, value: Uint8Array): ImportRecord[] {
+  #takeMember({ key, siblings, type, member }: OldPart, value: Uint8Array): ImportRecord[] {
+    if (member === null || this.#dead.has(siblings)) return []
     const records = this.#open?.siblings === siblings ? [] : this.#close()
     this.#open ??= { siblings, batch: new MemberBatch({ key: bytesOf(key), type, expiresAt: null }) }
     const full = this.#open.batch.add(bytesOf(member), Buffer.from(value))
@@ -75,10 +64,8 @@ export class SavedCollections {
  * enough to restore it.
  */
 function recordOf({ key, value, expiresAtWallMs }: StoredItem): ImportRecord | null {
-  const root = rootOf(value)
+  const type = oldTypeOf(value)
   const expiresAt = expiresAtWallMs > 0 ? expiresAtWallMs : null
-  if (root === null) return { key: bytesOf(key), value: Buffer.from(value), expiresAt }
-  return expiresAt === null
-    ? null
-    : { key: bytesOf(key), type: root.type, members: [], more: true, expiresAt }
+  if (type === null) return { key: bytesOf(key), value: Buffer.from(value), expiresAt }
+  return expiresAt === null ? null : { key: bytesOf(key), type, members: [], more: true, expiresAt }
 }
