@@ -18,16 +18,15 @@ export interface Versions {
 }
 
 /**
- * The first protocol version in which peers tell each other their versions. Every cluster runs at least this
- * one.
+ * The first protocol version from which a cluster can roll to the next. Every chain runs at least this one.
  */
-export const FIRST_VERSION = 6
+export const FIRST_VERSION = 7
 
 /**
  * The protocol versions of this build. `oldest` must not exceed the `newest` of the previous release, or the
  * two releases could not work together during a rolling upgrade.
  */
-export const VERSIONS: Versions = { oldest: 6, newest: 6 }
+export const VERSIONS: Versions = { oldest: 7, newest: 7 }
 
 /** Returns the newest version that both sides speak; null if they have none in common. */
 export function commonVersion(ours: Versions, theirs: Versions): number | null {
@@ -40,7 +39,7 @@ export function mismatchText(ours: Versions, peer: string, theirs: Versions): st
   const name = JSON.stringify(peer)
   const older = theirs.newest < ours.oldest ? name : 'this process'
   const ranges = `${name} speaks ${rangeText(theirs)}, and this process speaks ${rangeText(ours)}`
-  return `no common protocol version: ${ranges}. Upgrade ${older}`
+  return `no common protocol version: ${ranges}. Upgrade ${older}, as "Upgrading" in docs/OPERATIONS.md says`
 }
 
 const rangeText = ({ oldest, newest }: Versions): string =>

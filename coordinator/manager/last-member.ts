@@ -1,4 +1,11 @@
-import { isUnused, type Joiner, type Member, serversOf, servingMembers } from '../../protocol/chain-config.ts'
+import {
+  isUnused,
+  type Joiner,
+  type Member,
+  protocolVersionOf,
+  serversOf,
+  servingMembers,
+} from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { ChainCase, Change } from './chain-case.ts'
 import { isHung } from './evidence.ts'
@@ -82,15 +89,19 @@ interface Returned {
 
 /**
  * Whether a server's data may restore the chain. It may not if the directory was wiped, if its log is
- * corrupt, if the server never was a member, or if it has seen a newer epoch than the configuration.
+ * corrupt, if the server never was a member, or if it has seen a newer epoch than the configuration. Nor may
+ * a server with an older protocol version than the chain's, because no other member could follow it.
  */
-const mayReturn = ({ config }: ChainCase, { holds }: ServerRegistration) => {
-  const held = holds[config.chain]
+const mayReturn = ({ config }: ChainCase, registration: ServerRegistration) => {
+  if (protocolVersionOf(registration) < protocolVersionOf(config)) return false
+  const held = registration.holds[config.chain]
   return held !== undefined && held.unreadable === undefined && held.epoch >= 1 && held.epoch <= config.epoch
 }
 
-const whyNot = ({ config }: ChainCase, { holds }: ServerRegistration) => {
-  const held = holds[config.chain]
+const whyNot = ({ config }: ChainCase, registration: ServerRegistration) => {
+  if (protocolVersionOf(registration) < protocolVersionOf(config))
+    return 'with an older version of the protocol: upgrade it'
+  const held = registration.holds[config.chain]
   if (!held || held.epoch < 1) return 'without the data'
   if (held.unreadable !== undefined) return `cannot read entry ${held.unreadable} of its log`
   return `its data has seen epoch ${held.epoch}, newer than the configuration (${config.epoch}): the coordinator has lost changes`

@@ -8,6 +8,7 @@ import {
 import { membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { evenSlotRanges, rangesWithout, type SlotRange } from '../../protocol/slots.ts'
+import { FIRST_VERSION } from '../../protocol/versions.ts'
 import { wouldDrag, wouldRelieve } from './drag.ts'
 import { activeMembers } from './evidence.ts'
 import { whyUnfit } from './probation.ts'
@@ -91,7 +92,7 @@ const wantedServers = (view: ManagerView): ServerRegistration[] =>
 
 /** Registered servers that may be given a new chain. */
 export const eligibleServers = (view: ManagerView): ServerRegistration[] =>
-  wantedServers(view).filter(({ full }) => !full)
+  wantedServers(view).filter((server) => !server.full && protocolVersionOf(server) >= FIRST_VERSION)
 
 const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(zoneOf)).size
 

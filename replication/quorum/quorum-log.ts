@@ -1,10 +1,11 @@
 /** Stores Raft's records in the data server's log. Each is an `encoded` record, numbered from 1. */
 
 import type { LogRecord } from '../../chain/events.ts'
-import { RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import { decodeRecord, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import type { RecordLog } from '../../coordinator/process/raft-storage.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { encodedRecord } from '../base-host.ts'
+import { decodeCommand } from './commands.ts'
 
 /**
  * The type of a log record that cancels all earlier records, except Raft's term and vote. It is written when
@@ -12,6 +13,14 @@ import { encodedRecord } from '../base-host.ts'
  */
 const FORGET = 255
 const NO_BYTES = new Uint8Array(0)
+
+/** Whether the payload of a record is an entry with a program (a batch of Redis commands). */
+export function holdsProgram(payload: Uint8Array): boolean {
+  const record = decodeRecord(payload[0] ?? 0, payload.subarray(1))
+  if (record?.type !== 'entry' || record.entry.command === null) return false
+  const command = decodeCommand(record.entry.command)
+  return command.type === 'write' && command.command.type === 'call'
+}
 
 export class QuorumLog implements RecordLog {
   readonly #persist: (record: LogRecord) => void

@@ -13,9 +13,10 @@ import { closeToOthers } from './private-files.ts'
 
 /**
  * The format of the whole directory. Raise it with every change of what the files hold, or of what a log
- * entry does when it is applied: an older version then refuses the directory.
+ * entry does when it is applied: an older version then refuses the directory. Each kind of process has its
+ * own number. So an earlier build can still start the coordinators after servers have refused an upgrade.
  */
-const FORMAT = 2
+const FORMATS = { coordinator: 2, server: 3 } as const
 /**
  * The directory format of release 0.2.0. Release 0.1.0 wrote the same number, but its `identity.json` has no
  * `version` field, so the two can be told apart.
@@ -23,7 +24,11 @@ const FORMAT = 2
 const FORMAT_OLD = 1
 
 /** The fields of `identity.json` that every format has, past and future. */
-const formatSchema = v.object({ format: v.optional(v.unknown()), version: v.optional(v.unknown()) })
+const formatSchema = v.object({
+  format: v.optional(v.unknown()),
+  kind: v.optional(v.unknown()),
+  version: v.optional(v.unknown()),
+})
 
 /** The content of `identity.json`. */
 type Identity = Parsed<typeof identitySchema>
@@ -111,7 +116,7 @@ export function openDataDirectory(options: {
     if (identity === null) {
       refuseForeignFiles(path)
       const [dataId, version] = [randomUUID(), packageVersion()]
-      identity = { format: FORMAT, kind, id, clusterId: null, dataId, incarnation: 0, version }
+      identity = { format: FORMATS[kind], kind, id, clusterId: null, dataId, incarnation: 0, version }
       writeIdentity(file, identity)
     }
     if (identity.kind !== kind || identity.id !== id) {
@@ -131,12 +136,15 @@ export function openDataDirectory(options: {
   }
 }
 
+/** Tells an operator how to get the data out of directories that this version refuses. */
+export const BY_BACKUP =
+  'Start the cluster with the version that used it last, and run its `catenary backup`. Then start this version on empty directories, and ' +
+  'run `catenary restore`, once with --tree. "Upgrading" in docs/OPERATIONS.md has the steps.'
+
 function tooOld(path: string, { version }: Identity): Error {
   const writer = version === undefined ? 'version 0.1.0' : `version 0.1.0 or an early build of ${version}`
   return new Error(
-    `data directory ${path} was written by ${writer}, and this version would misread it. Nothing was changed. ` +
-      'Start the cluster with the version that used it last, and run its `catenary backup`. Then start this version on empty directories, and ' +
-      'run `catenary restore`, once with --tree. "Upgrading" in docs/OPERATIONS.md has the steps.',
+    `data directory ${path} was written by ${writer}, and this version would misread it. Nothing was changed. ${BY_BACKUP}`,
   )
 }
 
@@ -173,7 +181,7 @@ class LockedDataDirectory implements DataDirectory {
   }
 
   get isOutdated(): boolean {
-    return this.#identity.format !== FORMAT
+    return this.#identity.format !== FORMATS[this.#identity.kind]
   }
 
   adoptCluster(clusterId: string): void {
@@ -213,7 +221,7 @@ class LockedDataDirectory implements DataDirectory {
   read<Result>(read: () => Result): Result {
     const { version } = this.#identity
     const own = packageVersion()
-    if (this.isOutdated) this.#update({ ...this.#identity, format: FORMAT })
+    if (this.isOutdated) this.#update({ ...this.#identity, format: FORMATS[this.#identity.kind] })
     try {
       const result = read()
       if (version !== own) this.#update({ ...this.#identity, version: own })
@@ -248,10 +256,11 @@ function readIdentity(file: string): Identity | null {
     new Error(
       `${file} is damaged: ${problem}. If this server's data may be lost, move the directory away and start with an empty one.`,
     )
-  const { format, version } = parseJsonOrThrow(formatSchema, json, refuse)
-  if (format !== FORMAT && format !== FORMAT_OLD)
+  const { format, kind, version } = parseJsonOrThrow(formatSchema, json, refuse)
+  const newest = kind === 'coordinator' ? FORMATS.coordinator : FORMATS.server
+  if (typeof format !== 'number' || format < FORMAT_OLD || format > newest)
     throw new Error(
-      `${file} has format ${String(format)}, and this program, version ${packageVersion()}, reads formats ${FORMAT_OLD} and ${FORMAT}. Version ${String(version)} has written it: start that one; the data is not damaged`,
+      `${file} has format ${String(format)}, and this program, version ${packageVersion()}, reads formats ${FORMAT_OLD} to ${newest}. Version ${String(version)} has written it: start that one; the data is not damaged`,
     )
   return parseJsonOrThrow(identitySchema, json, refuse)
 }

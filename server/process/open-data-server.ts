@@ -26,6 +26,7 @@ import type { DataServerPorts, StoredRecord, WalEvents } from '../ports.ts'
 import { recordWriter, storedRecords } from '../storage/chain-records.ts'
 import { isStoreWriting } from '../storage/lmdb/writer-thread.ts'
 import { openLmdbStore } from '../storage/lmdb-store.ts'
+import { serverWalOf } from '../upgrade/old-directory.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
   readonly data: DataDirectory
@@ -126,8 +127,7 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
 
 function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOptions, events: WalEvents) {
   const { wal, replay } = openWal({
-    directory: join(data.path, 'wal'),
-    owner: `server ${id} ${data.dataId}`,
+    ...serverWalOf(id, data),
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...events,

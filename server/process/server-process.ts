@@ -36,6 +36,8 @@ import { Membership } from '../membership/membership.ts'
 import type { MembershipOptions } from '../membership/membership-ports.ts'
 import { SESSION_MS, SHUT_OUT } from '../membership/own-tree.ts'
 import { FSYNC } from '../storage/chain-log.ts'
+import { checkOldDirectory } from '../upgrade/old-directory.ts'
+import { awaitWholeCluster } from '../upgrade/whole-cluster.ts'
 import { openDataServer } from './open-data-server.ts'
 import { openServerHttp } from './server-http.ts'
 
@@ -286,16 +288,30 @@ function faultLines(logger: Logger): (error: unknown) => void {
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
 async function findCluster(options: ServerProcessOptions, ports: ControlPorts, data: DataDirectory) {
   const memory = new ClusterMemory(data.path)
+  if (data.isOutdated) {
+    const protocol = memory.options && options.protocolNamed(memory.options.replication)
+    await checkOldDirectory(options.id, data, protocol)
+  }
   // If the data directory has an old format, wait for the coordinators before upgrading it. The coordinators
   // of the new release may refuse their own old directories. The operator must then go back to the old
   // release, which must still be able to open this directory.
   const startsAlone = memory.options !== null && !data.isOutdated
   const cluster = await clusterOptions(options, ports, { remembered: memory.options, startsAlone })
+  if (data.isOutdated) {
+    const client = ports.openSession({ ...sessionOf(options), renewExpired: true })
+    await awaitWholeCluster(client, { id: options.id, cluster, logger: options.logger })
+    await client.close()
+  }
   data.adoptCluster(cluster.clusterId)
   memory.learnOptions(cluster)
   await memory.flush()
   return { cluster, memory }
 }
+
+const sessionOf = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({
+  servers: coordinators,
+  sessionTimeoutMs: sessionTimeoutMs ?? SESSION_MS,
+})
 
 /**
  * At its start, a server waits this long for the coordinators. If it has stored its cluster's options
@@ -313,10 +329,7 @@ async function clusterOptions(
   { openSession }: Pick<ControlPorts, 'openSession'>,
   { remembered, startsAlone }: { remembered: ClusterOptions | null; startsAlone: boolean },
 ): Promise<ClusterOptions> {
-  const client = openSession({
-    servers: options.coordinators,
-    sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_MS,
-  })
+  const client = openSession(sessionOf(options))
   let isLate = false
   const patience = setTimeout(() => {
     isLate = startsAlone

@@ -16,6 +16,8 @@ import { builtEntry, checkLogs, until, withCluster } from '../support/cluster.ts
 interface Contents {
   readonly strings: Record<string, { value: string; expiresAt?: number }>
   readonly hashes: Record<string, Record<string, string>>
+  /** The sets, sorted sets and lists. A member of a sorted set is its score, a space, and its name. */
+  readonly collections: Record<string, { type: string; members: string[]; expiresAt?: number }>
   readonly znodes: Record<string, string>
 }
 
@@ -26,6 +28,8 @@ const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(fi
  * uses the session ids of 0.1.0.
  */
 const REFUSED = ['0.1.0', '0.2.0-e50e010d']
+/** Builds whose data only the servers refuse: for lists and sorted sets, or for commands in a Raft log. */
+const REFUSED_BY_SERVERS = ['0.2.0-8099c27b', '0.2.0-8099c27b-raft']
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
 const WAY_OUT = /would misread it\. Nothing was changed\..*catenary backup.*catenary restore/s
 
@@ -35,7 +39,8 @@ afterAll(() => rmSync(scratch, { recursive: true }))
 function unpack(release: string): { directory: string; contents: Contents } {
   const directory = mkdtempSync(join(scratch, release))
   execFileSync('tar', ['-xzf', join(FOLDER, `${release}.tar.gz`), '-C', directory])
-  return { directory, contents: JSON.parse(readFileSync(join(directory, 'contents.json'), 'utf8')) }
+  const contents = JSON.parse(readFileSync(join(directory, 'contents.json'), 'utf8'))
+  return { directory, contents: { collections: {}, ...contents } }
 }
 
 /**
@@ -60,13 +65,19 @@ const filesIn = (directory: string) =>
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
 
 async function contentsOf(cluster: LocalCluster): Promise<Contents> {
-  const contents: Contents = { strings: {}, hashes: {}, znodes: {} }
+  const contents: Contents = { strings: {}, hashes: {}, collections: {}, znodes: {} }
   const client = await connect({ servers: cluster.clientServers })
   for await (const { keyBytes, type, value, expiresAt } of client.scan()) {
     const key = text(keyBytes)
     if (type === 'string')
       contents.strings[key] = { value: text(value), ...(expiresAt && { expiresAt: +expiresAt }) }
-    else {
+    else if (type !== 'hash') {
+      const members: string[] = []
+      for await (const { field, value } of client.members(keyBytes, type))
+        members.push({ set: field, zset: `${text(value)} ${field}`, list: text(value) }[type])
+      if (type !== 'list') members.sort()
+      contents.collections[key] = { type, members, ...(expiresAt && { expiresAt: +expiresAt }) }
+    } else {
       const fields = await client.hash(keyBytes).getAll()
       contents.hashes[key] = Object.fromEntries(Array.from(fields, ([name, field]) => [name, text(field)]))
     }
@@ -83,13 +94,15 @@ async function contentsOf(cluster: LocalCluster): Promise<Contents> {
 test('the newest release is recorded', () => expect(RELEASES).toContain(packageVersion()))
 
 describe('a directory is read correctly', () => {
-  test.each(RELEASES.filter((release) => !REFUSED.includes(release)))('%s', (release) =>
-    withDirectories(release, async (cluster, contents) => {
-      for (const process of cluster.processes) process.start()
-      await cluster.untilWhole()
-      expect(await contentsOf(cluster)).toEqual(contents)
-      checkLogs(cluster)
-    }),
+  test.each(RELEASES.filter((release) => ![...REFUSED, ...REFUSED_BY_SERVERS].includes(release)))(
+    '%s',
+    (release) =>
+      withDirectories(release, async (cluster, contents) => {
+        for (const process of cluster.processes) process.start()
+        await cluster.untilWhole()
+        expect(await contentsOf(cluster)).toEqual(contents)
+        checkLogs(cluster)
+      }),
   )
 })
 
@@ -119,6 +132,22 @@ describe('or it is refused and left untouched', () => {
       )
       await server.stop()
       expect([filesIn(data), filesIn(cluster.dataDirectory('n1'))]).toEqual(before)
+    }),
+  )
+
+  test.each(REFUSED_BY_SERVERS)('%s, and the earlier build can still open the coordinators', (release) =>
+    withDirectories(release, async (cluster) => {
+      const identity = join(cluster.dataDirectory('coordinator-1'), 'identity.json')
+      const state = () => [
+        filesIn(cluster.dataDirectory('n1')),
+        JSON.parse(readFileSync(identity, 'utf8')).format,
+      ]
+      const before = state()
+      for (const process of cluster.processes) process.start()
+      await until('the server has ended', () => !cluster.process('n1').isRunning, 30_000)
+      expect(cluster.process('n1').output).toMatch(WAY_OUT)
+      await until('the coordinator is up', () => cluster.process('coordinator-1').output.includes('leader'))
+      expect(state()).toEqual(before)
     }),
   )
 })

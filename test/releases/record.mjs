@@ -1,16 +1,18 @@
 // Records the data directories and a backup of a release, for test/cluster/releases.test.ts. It runs that
-// release's own code. Usage: node test/releases/record.mjs <built checkout> <name> [protocol]
+// release's own code. Usage: node test/releases/record.mjs <built checkout> <name> [protocol] [types]
+// `types` are the collections besides hashes that are written. Default: set,zset,list.
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
-const [checkout, name, protocol = 'craq'] = process.argv.slice(2)
+const [checkout, name, protocol = 'craq', types = 'set,zset,list'] = process.argv.slice(2)
 if (name === undefined) throw new Error('name a built checkout and its release')
 const built = (path) => resolve(checkout, 'dist', path)
 const { startLocalCluster } = await import(built('sim/local-cluster/local-cluster.js'))
 const { connect } = await import(built('client/index.js'))
+const { Client } = await import(built('client/client.js'))
 
 const YEAR_2200 = Date.UTC(2200, 0)
 const directory = mkdtempSync(join(tmpdir(), 'catenary-release-'))
@@ -21,8 +23,24 @@ const catenary = (...words) =>
   execFileSync(process.execPath, [entry, ...words, '--coordinator', cluster.coordinatorAddresses[0]])
 
 /** The data that the test expects to find. Each character of a key or value is one byte. */
-const contents = { strings: {}, hashes: {}, znodes: {} }
+const contents = { strings: {}, hashes: {}, collections: {}, znodes: {} }
 const bytes = (text) => Buffer.from(text, 'latin1')
+
+/** For each type: the command that adds members, and its arguments for the member with a number. */
+const ADDITIONS = {
+  set: ['SADD', (i) => [`m${i}`]],
+  zset: ['ZADD', (i) => [String(i / 4 - 2), `m${i}`]],
+  list: ['RPUSH', (i) => [`m${i}`]],
+}
+
+async function writeCollection(client, key, type, count, expiresAt) {
+  const [command, argumentsOf] = ADDITIONS[type]
+  const members = Array.from({ length: count }, (_, i) => argumentsOf(i))
+  const expiry = expiresAt === undefined ? [] : [['PEXPIREAT', String(expiresAt)]]
+  await Client.commandsOn(client, bytes(key)).write([[command, ...members.flat()], ...expiry], {})
+  const texts = members.map((member) => member.join(' '))
+  contents.collections[key] = { type, members: type === 'list' ? texts : texts.sort(), expiresAt }
+}
 
 async function write(round) {
   const client = await connect({ servers: cluster.clientServers })
@@ -40,6 +58,11 @@ async function write(round) {
   for (const key of client.hash === undefined ? [] : [`${round}/hash`, `${'h'.repeat(2500)}${round}`]) {
     contents.hashes[key] = { name: 'Ada', born: '1815' }
     await client.hash(key).set(contents.hashes[key])
+  }
+  for (const type of types.split(',').filter((name) => name !== '')) {
+    await writeCollection(client, `${round}/${type}`, type, 200)
+    await writeCollection(client, `\0${round}/${type}`, type, 3, YEAR_2200)
+    await writeCollection(client, `${type.repeat(700)}${round}`, type, 2, YEAR_2200)
   }
   await client.close()
   catenary('znode', 'create', `/${round}`, `written in the ${round} round`)

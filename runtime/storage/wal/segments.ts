@@ -52,11 +52,16 @@ export const newSalt = () => randomInt(1, 0xffffffff)
 const NAME = /^(\d{8,})\.wal$/
 const fileName = (number: number) => `${String(number).padStart(8, '0')}.wal`
 
-/** Lists the segments in order, and deletes temporary files that a crash has left. */
+/** Deletes the temporary files that a crash has left. */
+export function deleteUnfinishedSegments(directory: string): void {
+  for (const name of fs.readdirSync(directory))
+    if (name.endsWith('.wal.tmp')) fs.unlinkSync(join(directory, name))
+}
+
+/** Lists the segments in order. */
 export function listSegments(directory: string): { number: number; file: string }[] {
   const found: { number: number; file: string }[] = []
   for (const name of fs.readdirSync(directory)) {
-    if (name.endsWith('.wal.tmp')) fs.unlinkSync(join(directory, name))
     const number = NAME.exec(name)?.[1]
     if (number !== undefined) found.push({ number: Number(number), file: join(directory, name) })
   }

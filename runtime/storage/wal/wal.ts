@@ -10,6 +10,7 @@ import {
   createSegment,
   createSegmentAside,
   cutReserve,
+  deleteUnfinishedSegments,
   type NewSegment,
   needsReserve,
   newSalt,
@@ -85,6 +86,7 @@ interface Waiter {
  */
 export function openWal(options: WalOptions): { wal: Wal; replay: () => Generator<WalRecord, void> } {
   fs.mkdirSync(options.directory, { recursive: true })
+  deleteUnfinishedSegments(options.directory)
   const wal = new Wal(options)
   return { wal, replay: () => wal.replay() }
 }

@@ -4,7 +4,7 @@
  * in the value. So a scan had to read and sort all keys with the same beginning.
  */
 import type { RootDatabase } from 'lmdb'
-import { type BinaryDatabase, OrderedTable, openBinary } from './ordered-table.ts'
+import { type BinaryDatabase, OrderedTable, openBinary, type Row } from './ordered-table.ts'
 import { isLong, ORDERED_NUMBER_BYTES, type PhysicalKey } from './physical-keys.ts'
 import { DATABASES, PreparedWrites } from './prepared-writes.ts'
 import { STAMP_BYTES } from './stored-items.ts'
@@ -47,18 +47,24 @@ function* longRows(database: BinaryDatabase): Generator<readonly [PhysicalKey, B
   }
 }
 
-/**
- * Converts one long item. The old value holds version and expiry, the length of the key, the key, and the
- * client's value.
- */
-function convertItem(row: PhysicalKey, old: Buffer, writes: PreparedWrites): void {
+/** Yields the items as the rows of the current format have them, but not in order. */
+export function* itemsOfFormat2(root: RootDatabase): Generator<Row, void> {
+  for (const { key, value } of openBinary(root, 'items').getRange({ start: '' }))
+    yield isLong(key) ? longItem(value as Buffer) : { key, value: value as Buffer }
+}
+
+/** Decodes a long item. The old value holds version and expiry, the key's length, the key, and the value. */
+function longItem(old: Buffer): Row {
   const keyAt = STAMP_BYTES + 2
   const valueAt = keyAt + old.readUInt16LE(STAMP_BYTES)
-  const key = old.toString('latin1', keyAt, valueAt)
+  const value = Buffer.concat([old.subarray(0, STAMP_BYTES), old.subarray(valueAt)])
+  return { key: old.toString('latin1', keyAt, valueAt), value }
+}
+
+function convertItem(row: PhysicalKey, old: Buffer, writes: PreparedWrites): void {
+  const { key, value } = longItem(old)
   writes.remove('items', row)
-  const bytes = OrderedTable.reserve('items', key, STAMP_BYTES + old.length - valueAt, writes)
-  old.copy(bytes, 0, 0, STAMP_BYTES)
-  old.copy(bytes, STAMP_BYTES, valueAt)
+  OrderedTable.reserve('items', key, value.length, writes).set(value)
 }
 
 /**

@@ -4,17 +4,17 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 import { open } from 'lmdb'
 import * as v from 'valibot'
 import type { SessionRecord } from '../../../chain/store/clean-store.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { asKey, asMillis, type Key } from '../../../protocol/ids.ts'
 import { epoch, parseJsonOrThrow, type Schema, seq } from '../../../protocol/json.ts'
 import { checkRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
-import { convertFormat2 } from './format-2.ts'
+import { convertFormat2, itemsOfFormat2 } from './format-2.ts'
 import { type BinaryDatabase, openBinary, type Transaction } from './ordered-table.ts'
 import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
 import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { DATABASES, PreparedWrites } from './prepared-writes.ts'
 import { decodeSession, encodeSession } from './session-codec.ts'
-import { StoredExpiries, StoredItems } from './stored-items.ts'
+import { itemIn, StoredExpiries, StoredItems } from './stored-items.ts'
 import { runInWriter } from './writer-thread.ts'
 
 const FORMAT = 3
@@ -82,6 +82,38 @@ function metaIn(state: BinaryDatabase, path: string): StoredMeta | null {
 
 const putMeta = (meta: StoredMeta, writes: PreparedWrites): void =>
   writes.put('state', META_KEY, Buffer.from(JSON.stringify(meta)))
+
+/**
+ * Whether the store in `path` has an item for which `test` is true. This changes none of its files, and
+ * converts nothing.
+ *
+ * @throws {FormatError} the file has a format that this version cannot read.
+ */
+export async function someItemIn(
+  path: string,
+  test: (item: { key: Key; value: Uint8Array }) => boolean,
+): Promise<boolean> {
+  if (!hasContent(join(path, DATA_FILE))) return false
+  // Even a reader writes to LMDB's lock file. So open the data through a link, beside another lock file.
+  const aside = fs.mkdtempSync(join(path, 'reading-'))
+  try {
+    fs.symlinkSync(join('..', DATA_FILE), join(aside, DATA_FILE))
+    const root = open({ ...fileOptions(aside), keyEncoder: PHYSICAL_KEY_ENCODER, readOnly: true })
+    try {
+      // The file's first write may have been interrupted before it had created the sub-databases.
+      const state: BinaryDatabase | undefined = openBinary(root, 'state')
+      const meta = state === undefined ? null : metaIn(state, path)
+      if (meta === null) return false
+      const rows = meta.format === 2 ? itemsOfFormat2(root) : new StoredItems(root).from(asKey(''))
+      for (const row of rows) if (test(itemIn(row, false))) return true
+      return false
+    } finally {
+      await root.close()
+    }
+  } finally {
+    fs.rmSync(aside, { recursive: true })
+  }
+}
 
 /** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
 export class StoreFile {

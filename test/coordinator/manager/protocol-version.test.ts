@@ -35,3 +35,12 @@ test('an older server does not join a chain that uses the new version, and the v
     { joining: { server: 'n4' }, protocolVersion: NEW },
   ])
 })
+
+test('a server from before the first version neither restarts a chain, nor gets a new one', () => {
+  const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
+  const chain = config(4, 'n1')
+  expect(next({ servers: [back], chain })).not.toMatch(/^nothing/)
+  expect(next({ servers: [{ ...back, protocolVersion: OLD - 1 }], chain })).toMatch(/^nothing: .*upgrade it/)
+  expect(proposed({ servers: servers(OLD, OLD, OLD) })).toHaveLength(1)
+  expect(proposed({ servers: servers(OLD - 1, OLD - 1, OLD - 1) })).toEqual([])
+})
