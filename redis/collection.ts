@@ -1,7 +1,9 @@
+import type { StoredItem } from '../chain/store/clean-store.ts'
 import {
   type CollectionType,
   MEMBERS,
-  numberText,
+  PACKED_BYTES_MAX,
+  PACKED_MEMBERS_MAX,
   POSITION_BYTES,
   partsOf,
   type Root,
@@ -9,9 +11,12 @@ import {
 } from '../protocol/collections.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../protocol/limits.ts'
+import { type Member, PackedMembers } from '../protocol/packed-members.ts'
+import { NO_STEPS } from './command.ts'
 import { isCompact } from './encodings.ts'
 import { mixed } from './numbers.ts'
 import { ReplyError, WRONG_TYPE } from './reply-error.ts'
+import type { ReplyWriter } from './reply-writer.ts'
 import type { Space } from './space.ts'
 
 /** One stored part of a collection, such as a field of a hash. */
@@ -24,12 +29,8 @@ interface KeptPart {
   readonly value: Uint8Array
 }
 
-export interface CollectionMember {
-  readonly name: string
-  readonly value: Uint8Array
-  /** The position of the member in the collection's order: a hash of its name, from 1 to 2^32 - 1. */
-  readonly position: number
-}
+/** What a reply lists of each member. A set has only names. */
+export type Listed = 'names' | 'values' | 'both'
 
 /**
  * The parts of a collection (such as the fields of a hash) are read in pages of these sizes. The first page
@@ -70,7 +71,9 @@ export class Collection {
   detail: number
   readonly #root: Root
   readonly #space: Space
-  readonly #prefix: Key
+  /** The members if the collection is packed, or null if each of them is a part. */
+  #packed: PackedMembers | null
+  #knownPrefix: Key | null = null
   readonly #member: string
   #deleted = 0
 
@@ -79,41 +82,150 @@ export class Collection {
     this.key = key
     this.type = root.type
     this.#root = root
-    this.#prefix = partsOf(key, root.born)
     this.#member = MEMBERS[this.type]
-    const [size = 0, detail = 0] = root.counts
-    this.size = size
-    this.detail = detail
+    this.size = root.counts[0] ?? 0
+    this.detail = root.counts[1] ?? 0
+    const type = root.type === 'hash' ? 'hash' : 'set'
+    this.#packed = root.body === undefined ? null : new PackedMembers(type, root.body, this.size)
   }
 
   get(name: string): Uint8Array | null {
-    return this.part(this.#member, idOf(name))
+    const packed = this.#packed
+    if (packed === null) return this.#space.item(this.#keyOfMember(name))?.value ?? null
+    this.#space.spendOnItem(name.length)
+    const found = packed.find(name, positionOf(name))
+    return found < 0 ? null : packed.valueAt(found)
   }
 
   /** @returns whether the member is new. @throws {ReplyError} its name is too long. */
   set(name: string, value: Uint8Array): boolean {
-    const id = idOf(name)
-    const isNew = this.part(this.#member, id) === null
+    const key = this.#keyOfMember(name)
+    // The limit also holds in a packed collection, which may be unpacked at any time.
+    if (key.length > KEY_BYTES_MAX)
+      throw new ReplyError('ERR the name of a member and its key are too long together')
+    const isNew = this.#setPacked(key, name, value) ?? this.#setPart(key, value)
     if (isNew) this.size++
-    this.putPart(this.#member, id, value)
     if (!isCompact(this.type, { size: this.size, name, value })) this.detail = 1
+    return isNew
+  }
+
+  /** @returns whether the member is new, or null if it has to be a part. The collection is then unpacked. */
+  #setPacked(key: Key, name: string, value: Uint8Array): boolean | null {
+    const packed = this.#packed
+    if (packed === null) return null
+    const member = { name, value, position: positionOf(name) }
+    const found = packed.find(name, member.position)
+    const bytes = packed.bytesWith(found, member)
+    if (bytes > PACKED_BYTES_MAX || (found < 0 && packed.size === PACKED_MEMBERS_MAX)) {
+      for (const each of this.members())
+        this.#space.moveItem(this.#keyOfMember(each.name), new Uint8Array(each.value))
+      this.#packed = null
+      return null
+    }
+    this.#space.spendOnItem(bytes)
+    this.#packed = packed.with(found, member)
+    this.#space.note(key, value, found >= 0)
+    return found < 0
+  }
+
+  #setPart(key: Key, value: Uint8Array): boolean {
+    const isNew = this.#space.item(key) === null
+    this.#space.putItem(key, value)
     return isNew
   }
 
   /** @returns whether there was such a member. */
   delete(name: string): boolean {
-    const id = idOf(name)
-    if (this.part(this.#member, id) === null) return false
+    const [packed, key] = [this.#packed, this.#keyOfMember(name)]
+    if (packed === null) {
+      if (this.#space.item(key) === null) return false
+      this.#deleted++
+      this.#space.deleteItem(key)
+    } else {
+      const found = packed.find(name, positionOf(name))
+      this.#space.spendOnItem(found < 0 ? name.length : packed.body.length)
+      if (found < 0) return false
+      this.#packed = packed.without(found)
+      this.#space.note(key, null, true)
+    }
     this.size--
-    this.deletePart(this.#member, id)
     return true
   }
 
-  /** Yields the members from the given position on. */
-  *members(position = 0): Generator<CollectionMember, void> {
-    for (const { id, value } of this.parts(this.#member, positionText(position))) {
-      const name = id.slice(POSITION_BYTES)
-      yield { name, value, position: positionOf(name) }
+  /** Shows watchers each member of a packed collection that has just been copied to this key. */
+  noteAll(): void {
+    for (const { name, value } of this.members()) this.#space.note(this.#keyOfMember(name), value, false)
+  }
+
+  /**
+   * Yields the members from the given position on.
+   *
+   * @param wanted - how many members the caller expects to take. Default: all.
+   */
+  *members(position = 0, wanted = this.size): Generator<Member, void> {
+    const packed = this.#packed
+    if (packed !== null) {
+      for (let i = packed.firstFrom(position); i < packed.size; i++) {
+        const member = packed.at(i)
+        this.#space.spendOnItem(member.name.length)
+        yield member
+      }
+      return
+    }
+    const nameAt = this.#prefix.length + 1 + POSITION_BYTES
+    for (const page of this.#pages(position, wanted))
+      for (const { key, value } of page) {
+        const name = key.slice(nameAt)
+        yield { name, value, position: positionOf(name) }
+      }
+  }
+
+  /**
+   * Writes all members into a reply, without its header. @returns the steps that are left to do, between
+   * which a long read can pause.
+   */
+  list(listed: Listed, reply: ReplyWriter): IterableIterator<void> {
+    const packed = this.#packed
+    if (packed === null) return this.#listParts(listed, reply)
+    const { body, size } = packed
+    this.#space.spendOnEachByte(body.length)
+    if (listed === 'both' || this.type === 'set') reply.raw(body.subarray(packed.startOf(0)))
+    else
+      for (let i = 0; i < size; i++)
+        if (listed === 'names') reply.rawOf(body, packed.startOf(i), packed.nameEndOf(i))
+        else reply.rawOf(body, packed.nameEndOf(i), packed.startOf(i + 1))
+    return NO_STEPS
+  }
+
+  *#listParts(listed: Listed, reply: ReplyWriter): Generator<void, void> {
+    const nameAt = this.#prefix.length + 1 + POSITION_BYTES
+    for (const page of this.#pages(0, this.size)) {
+      for (const { key, value } of page) {
+        if (listed !== 'values') reply.text(key.slice(nameAt))
+        if (listed !== 'names') reply.bulk(value)
+      }
+      yield
+    }
+  }
+
+  /**
+   * Yields the parts from a position on, page by page. The first page has `wanted` parts, and later ones
+   * grow.
+   */
+  *#pages(position: number, wanted: number): Generator<readonly StoredItem[], void> {
+    const prefix = this.#keyOf(this.#member, '')
+    let after = position === 0 ? null : asKey(prefix + positionText(position))
+    // A scan begins after a key, and the member with the empty name may have exactly that key.
+    if (after !== null && position === positionOf('')) {
+      const first = this.#space.item(after)
+      if (first !== null) yield [{ key: after, ...first }]
+    }
+    for (let [left, limit] = [this.size, wanted]; left > 0; limit *= 4) {
+      const page = this.#space.itemsFrom(prefix, after, Math.min(limit, left, PAGE))
+      after = page.at(-1)?.key ?? null
+      if (after === null) return
+      left -= page.length
+      yield page
     }
   }
 
@@ -122,24 +234,19 @@ export class Collection {
    *
    * @param random - returns a number in [0, 1).
    */
-  draw(count: number, random: () => number, repeats = false): readonly CollectionMember[] {
+  draw(count: number, random: () => number, repeats = false): readonly Member[] {
+    const packed = this.#packed
+    if (packed !== null) {
+      const indexes = Array.from({ length: packed.size }, (_, index) => index)
+      return drawFrom(indexes, count, random, repeats).map((index) => packed.at(index))
+    }
     if (this.size > SHUFFLED_MAX && count * NEIGHBOURS < this.size)
       return this.#drawFew(count, random, repeats)
-    const all = [...this.members()]
-    const below = (most: number) => Math.floor(random() * most)
-    if (repeats) return Array.from({ length: count }, () => all[below(all.length)] as CollectionMember)
-    const drawn: CollectionMember[] = []
-    for (let i = 0; i < count && all.length > 0; i++) {
-      const at = below(all.length)
-      drawn.push(all[at] as CollectionMember)
-      all[at] = all.at(-1) as CollectionMember
-      all.pop()
-    }
-    return drawn
+    return drawFrom([...this.members()], count, random, repeats)
   }
 
-  #drawFew(count: number, random: () => number, repeats: boolean): readonly CollectionMember[] {
-    const drawn: CollectionMember[] = []
+  #drawFew(count: number, random: () => number, repeats: boolean): readonly Member[] {
+    const drawn: Member[] = []
     const names = new Set<string>()
     while (drawn.length < count) {
       const member = this.#drawOne(random)
@@ -154,10 +261,10 @@ export class Collection {
    * Picks a random member: reads several members after a random position in the hash order, and chooses one
    * of them. Always taking the first would favour members whose hash follows a large gap.
    */
-  #drawOne(random: () => number): CollectionMember {
+  #drawOne(random: () => number): Member {
     let skipped = Math.floor(random() * NEIGHBOURS)
     for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
-      for (const member of this.members(position)) if (skipped-- <= 0) return member
+      for (const member of this.members(position, skipped + 1)) if (skipped-- <= 0) return member
   }
 
   part(kind: string, id: string): Uint8Array | null {
@@ -212,7 +319,22 @@ export class Collection {
     if (this.size === 0) {
       this.#space.delete(this.key)
       if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#prefix)
-    } else this.#space.putRoot(this.key, { ...this.#root, counts: [this.size, this.detail] })
+      return
+    }
+    const { type, born } = this.#root
+    const body = this.#packed?.body
+    const counts = [this.size, this.detail]
+    this.#space.putRoot(this.key, { type, born, counts, body, isPacked: body !== undefined })
+  }
+
+  /** The prefix of the keys of all parts. A read of a packed collection does not need it. */
+  get #prefix(): Key {
+    this.#knownPrefix ??= partsOf(this.key, this.#root.born)
+    return this.#knownPrefix
+  }
+
+  #keyOfMember(name: string): Key {
+    return this.#keyOf(this.#member, positionText(positionOf(name)) + name)
   }
 
   #keyOf(kind: string, id: string): Key {
@@ -234,10 +356,29 @@ export function collectionAt(space: Space, key: Key, ...types: readonly Collecti
 
 /** Opens the collection at a key, or creates one. @throws {ReplyError} the key holds another type. */
 export const openCollection = (space: Space, key: Key, type: CollectionType): Collection =>
-  collectionAt(space, key, type) ?? new Collection(space, key, { type, born: space.seq, counts: [0, 0] })
+  collectionAt(space, key, type) ??
+  new Collection(space, key, {
+    type,
+    born: space.seq,
+    counts: [0, 0],
+    body: type === 'hash' || type === 'set' ? NO_VALUE : undefined,
+  })
 
-const positionText = (position: number): string => numberText(position).slice(-POSITION_BYTES)
-const idOf = (name: string): string => positionText(positionOf(name)) + name
+/** Picks random items, which are distinct unless `repeats` is set. It may change `all`. */
+function drawFrom<Item>(all: Item[], count: number, random: () => number, repeats: boolean): Item[] {
+  const drawn: Item[] = []
+  while (drawn.length < count && all.length > 0) {
+    const at = Math.floor(random() * all.length)
+    drawn.push(all[at] as Item)
+    if (repeats) continue
+    all[at] = all.at(-1) as Item
+    all.pop()
+  }
+  return drawn
+}
+
+const positionText = (position: number): string =>
+  String.fromCharCode(position >>> 24, (position >>> 16) & 0xff, (position >>> 8) & 0xff, position & 0xff)
 
 /**
  * Returns a non-zero 32-bit hash. It is FNV-1a with an extra mixing step, because FNV-1a alone gives close

@@ -30,10 +30,13 @@ type Flag =
 export type Run = (space: Space, args: Args, reply: ReplyWriter) => void
 
 /**
- * A command that reads a whole collection (such as a hash), written as a generator. It yields after each
- * member, so that a long read can pause.
+ * A command that reads a whole collection (such as a hash) in steps, between which a long read can pause. It
+ * returns the steps that are left to do.
  */
-export type Steps = (space: Space, args: Args, reply: ReplyWriter) => Generator<void, void>
+export type Steps = (space: Space, args: Args, reply: ReplyWriter) => IterableIterator<void>
+
+/** What a read in steps returns if it has finished at once. */
+export const NO_STEPS: IterableIterator<void> = [].values()
 
 /** Describes a Redis command: its name, its arguments and keys, and how a replica executes it. */
 export interface Command {
@@ -76,7 +79,7 @@ export interface Request<Known extends Command = Command> {
 }
 
 /**
- * Builds both forms of a command from one generator: `steps`, which can pause, and `run`, which runs to the
+ * Builds both forms of a command from one function: `steps`, which can pause, and `run`, which runs to the
  * end.
  */
 export const inSteps = (steps: Steps): Pick<Command, 'run' | 'steps'> => ({

@@ -1,5 +1,6 @@
 import { rootOf } from '../protocol/collections.ts'
 import type { Key } from '../protocol/ids.ts'
+import { Collection } from './collection.ts'
 import type { Space } from './space.ts'
 
 /** Copies a key's value and time to live to another key. Watchers are shown each member of the copy. */
@@ -11,7 +12,7 @@ export function copyKey(space: Space, from: Key, to: Key): void {
   switch (root.type) {
     case 'hash':
     case 'set':
-      return
+      return new Collection(space, to, root).noteAll()
 
     case 'zset':
       return

@@ -76,6 +76,16 @@ export class ReplyWriter {
     this.#length += bytes.length
   }
 
+  /** Does the same as `raw` for a range of the bytes. */
+  rawOf(bytes: Uint8Array, start: number, end: number): void {
+    if (end - start > SHORT_BYTES) return this.raw(bytes.subarray(start, end))
+    this.#room(end - start)
+    const buffer = this.#buffer
+    let at = this.#length
+    for (let i = start; i < end; i++) buffer[at++] = bytes[i] as number
+    this.#length = at
+  }
+
   /**
    * Writes a reply that a replica has already encoded in RESP.
    * @throws {ReplyError} the reply is an error. It is thrown so that the caller can count it in the

@@ -1,5 +1,5 @@
 /** Validates the fields of commands. These checks do not depend on the stored data. */
-import { isNote, isReserved, isRoot } from '../../protocol/collections.ts'
+import { isNote, isReserved, isRoot, partIn, subjectOf } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
@@ -65,32 +65,26 @@ export function refuseReadFields(command: ReadCommand, limits: ChainLimits): Fai
 }
 
 /**
- * The values of an entry that changes collections may exceed the usual limit by this share. That leaves room
- * for roots, and for the members that a change of the layout writes again.
+ * The most bytes that an entry may write besides its values: roots, chunks of lists, nodes of sorted sets,
+ * and members that only move.
  */
-const LAYOUT_SHARE = 1 / 8
+const LAYOUT_BYTES_MAX = 16 * 1024 * 1024
 
 /**
  * Refuses the changes of a transaction or program if they do not fit into one entry. Notes repeat what the
- * other writes store, so their number and their values have the same limits, and are counted separately.
+ * other writes store, so their number is counted separately.
  */
 export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
-  let [notes, noteBytes, storedBytes, keyBytes, largest] = [0, 0, 0, 0, 0]
-  let hasLayout = false
+  let [notes, bytes, keyBytes] = [0, 0, 0]
   for (const write of writes) {
     const isNoted = isNote(write.key)
     const refusal =
       (isNoted ? null : refuseLength(write.key, limits.keyBytesMax)) ??
       (write.type === 'put' ? refuseExpiry(write.expiry) : null)
     if (refusal !== null) return refusal
-    const bytes = write.type === 'put' ? write.value.length : 0
+    if (isNoted) notes++
     keyBytes += write.key.length
-    largest = Math.max(largest, bytes)
-    hasLayout ||= isReserved(write.key)
-    if (isNoted) {
-      notes++
-      noteBytes += bytes
-    } else storedBytes += bytes
+    bytes += write.type === 'put' ? write.value.length : 0
   }
   const count = Math.max(notes, writes.length - notes)
   if (count > limits.writesPerEntryMax)
@@ -99,10 +93,25 @@ export function refuseMutations(writes: readonly Mutation[], limits: ChainLimits
   if (keyBytes > keyBytesMax)
     return failure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
   const bytesMax = limits.valueBytesMax
-  const layoutBytes = hasLayout ? bytesMax * LAYOUT_SHARE : 0
-  if (Math.max(largest, noteBytes, storedBytes - layoutBytes) <= bytesMax) return null
-  const bytes = Math.max(noteBytes, storedBytes)
-  return failure('TOO_LARGE', `transaction: its values have ${bytes} bytes; the limit is ${bytesMax}`)
+  if (bytes <= bytesMax) return null
+  const valueBytes = valueBytesIn(writes)
+  if (valueBytes > bytesMax)
+    return failure('TOO_LARGE', `transaction: its values have ${valueBytes} bytes; the limit is ${bytesMax}`)
+  if (bytes - valueBytes <= LAYOUT_BYTES_MAX) return null
+  const message = `transaction: it rewrites ${bytes - valueBytes} bytes of collections; the limit is ${LAYOUT_BYTES_MAX}`
+  return failure('TOO_LARGE', message)
+}
+
+/** Returns the size of the plain values and the members that are written, however these are stored. */
+function valueBytesIn(writes: readonly Mutation[]): number {
+  const noted = new Set(writes.flatMap(({ key }) => (isNote(key) ? [subjectOf(key)] : [])))
+  let bytes = 0
+  for (const write of writes) {
+    if (write.type === 'delete' || noted.has(write.key)) continue
+    const { key, value } = write
+    if (isReserved(key) ? isNote(key) || partIn(key)?.type != null : !isRoot(value)) bytes += value.length
+  }
+  return bytes
 }
 
 function refuseKeys(command: WriteCommand | ReadCommand, limits: ChainLimits): Failure | null {

@@ -5,7 +5,6 @@ import {
   isRoot,
   POSITION_BYTES,
   partsOf,
-  rootToBytes,
 } from '../../protocol/collections.ts'
 import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
@@ -28,12 +27,6 @@ const ID_BYTES: Readonly<Record<CollectionType, number>> = {
   zset: 8,
   list: 7,
 }
-
-/**
- * The largest value of a collection's member. It is below the usual limit, because the collection's header
- * (its root) is part of the same write.
- */
-const MEMBER_BYTES_MAX = VALUE_BYTES_MAX - rootToBytes({ type: 'hash', born: NO_SEQ, counts: [0, 0] }).length
 
 /** Returns the name of a key in this store, which begins with the prefix of its database. */
 export const keyInStore = ({ database, key }: RdbKey): Key => asKey(areaOf(database) + key.toString('latin1'))
@@ -62,6 +55,6 @@ export function refusalOfMember(key: Key, type: CollectionType, member: RdbMembe
   if (expiresAt !== undefined) return FIELDS_EXPIRE
   if (PART_BYTES + key.length + ID_BYTES[type] + name.length > KEY_BYTES_MAX)
     return 'its name and the name of a member are too long together'
-  if (value.length <= MEMBER_BYTES_MAX) return null
-  return `a member has ${value.length} bytes; the limit is ${MEMBER_BYTES_MAX}`
+  if (value.length <= VALUE_BYTES_MAX) return null
+  return `a member has ${value.length} bytes; the limit is ${VALUE_BYTES_MAX}`
 }

@@ -1,9 +1,6 @@
-/**
- * Commands on hashes. Each field is stored as a separate item in the chain, so the cost of a change depends
- * on the field and not on the whole hash.
- */
-import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps } from '../command.ts'
+/** Commands on hashes. */
+import { type Collection, collectionAt, type Listed, openCollection } from '../collection.ts'
+import { type Command, inSteps, keyAt, NO_STEPS, ONE_KEY, type Run, type Steps } from '../command.ts'
 import { addToDecimal, addToInteger, int64, latin1, toFloat } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, wrongArity } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
@@ -62,25 +59,13 @@ const getFields: Run = (space, args, reply) => {
   for (const field of args.texts(2)) reply.bulkOrNull(hash?.get(field) ?? null)
 }
 
-const getAll: Steps = function* (space, args, reply) {
-  const hash = stored(space, args)
-  reply.map(hash?.size ?? 0)
-  for (const { name, value } of hash?.members() ?? []) {
-    reply.text(name)
-    reply.bulk(value)
-    yield
-  }
-}
-
-const listAll = (what: 'name' | 'value'): Steps =>
-  function* (space, args, reply) {
+const listAll =
+  (listed: Listed): Steps =>
+  (space, args, reply) => {
     const hash = stored(space, args)
-    reply.array(hash?.size ?? 0)
-    for (const member of hash?.members() ?? []) {
-      if (what === 'name') reply.text(member.name)
-      else reply.bulk(member.value)
-      yield
-    }
+    if (listed === 'both') reply.map(hash?.size ?? 0)
+    else reply.array(hash?.size ?? 0)
+    return hash?.list(listed, reply) ?? NO_STEPS
   }
 
 const LOOK: Look = {
@@ -138,21 +123,21 @@ export const HASH_COMMANDS: readonly Command[] = [
     name: 'hgetall',
     arity: 2,
     summary: 'Reads all fields with their values.',
-    ...inSteps(getAll),
+    ...inSteps(listAll('both')),
   },
   {
     ...READ_ALL,
     name: 'hkeys',
     arity: 2,
     summary: 'Lists the names of all fields.',
-    ...inSteps(listAll('name')),
+    ...inSteps(listAll('names')),
   },
   {
     ...READ_ALL,
     name: 'hvals',
     arity: 2,
     summary: 'Lists the values of all fields.',
-    ...inSteps(listAll('value')),
+    ...inSteps(listAll('values')),
   },
   { ...READ, name: 'hlen', arity: 2, summary: 'Counts the fields.', run: size('hash') },
   { ...READ, name: 'hexists', arity: 3, summary: 'Tells whether a field exists.', run: has('hash') },

@@ -116,7 +116,7 @@ export const scan =
     if (count < 1) syntaxError()
     const shown: (string | Uint8Array)[] = []
     let [next, seen, last, seenBytes] = [0, 0, 0, 0]
-    for (const { name, value, position } of collection?.members(Number(cursor)) ?? []) {
+    for (const { name, value, position } of collection?.members(Number(cursor) % 2 ** 32, count + 1) ?? []) {
       // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
       // so it could not point between two members with the same hash.
       if ((seen >= count || seenBytes >= SCANNED_BYTES) && position !== last) {

@@ -49,10 +49,14 @@ function union(sources: readonly Source[], aggregate: Aggregate): Map<string, nu
 }
 
 /** Yields the common members. It reads the smallest set, and looks up its members in the others. */
-function* intersection(sources: readonly Source[], aggregate: Aggregate): Generator<Entry, void> {
+function* intersection(
+  sources: readonly Source[],
+  aggregate: Aggregate,
+  wanted = Infinity,
+): Generator<Entry, void> {
   const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
   if (smallest === undefined) return
-  for (const { name, value } of smallest.members?.members() ?? []) {
+  for (const { name, value } of smallest.members?.members(0, wanted) ?? []) {
     let score = scoreIn(smallest, value)
     const isCommon = others.every((other) => {
       const held = other.members?.get(name) ?? null
@@ -66,7 +70,7 @@ function* intersection(sources: readonly Source[], aggregate: Aggregate): Genera
 /** Counts the common members, and stops at `limit`. */
 function countCommon(sources: readonly Source[], limit: number): number {
   let count = 0
-  for (const _ of intersection(sources, sum)) if (++count === limit) break
+  for (const _ of intersection(sources, sum, limit)) if (++count === limit) break
   return count
 }
 
@@ -135,7 +139,9 @@ const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
 /** The units of work that are counted for sorting and returning one member of the result. */
 const COST_OF_SORTED = 2
 
-/** Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets. */
+/**
+ * Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets.
+ */
 function sortedSources(
   space: Space,
   args: Args,

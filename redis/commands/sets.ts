@@ -1,6 +1,15 @@
 /** Commands on sets. Commands that combine several sets are in `set-algebra.ts`. */
 import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
-import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
+import {
+  type Command,
+  inSteps,
+  keyAt,
+  NO_STEPS,
+  ONE_KEY,
+  type Run,
+  type Steps,
+  TWO_KEYS,
+} from '../command.ts'
 import { syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
@@ -28,13 +37,10 @@ const haveMembers: Run = (space, args, reply) => {
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
 }
 
-const listAll: Steps = function* (space, args, reply) {
+const listAll: Steps = (space, args, reply) => {
   const set = stored(space, args)
   reply.set(set?.size ?? 0)
-  for (const { name } of set?.members() ?? []) {
-    reply.text(name)
-    yield
-  }
+  return set?.list('names', reply) ?? NO_STEPS
 }
 
 /** Runs SPOP key [count]. */

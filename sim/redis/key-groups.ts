@@ -1,3 +1,4 @@
+import { PACKED_MEMBERS_MAX } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { areaOf } from '../../redis/databases.ts'
 import { COMMANDS } from '../../redis/registry.ts'
@@ -97,7 +98,10 @@ export class RedisGroups {
       keys.push(asKey(areaOf(database) + key))
       return [key]
     }
-    const tokens = template.split(' ').flatMap((choice) => rng.pick(choice.split('|')).split(/_(?!ro$)/))
+    const tokens = template
+      .split(' ')
+      .flatMap((choice) => rng.pick(choice.split('|')).split(/_(?!ro$)/))
+      .flatMap((token) => (token.startsWith('$many') ? manyWords(rng, token) : token))
     const filled = tokens.filter((token) => token !== '').map(fill)
     const modelWords = filled.map(([word, modelWord = word]) => modelWord)
     const writes = COMMANDS.get(tokens[0] ?? '')?.flags.includes('write') === true
@@ -117,3 +121,13 @@ export class RedisGroups {
 const hasRoom = ({ operations }: RedisGroup): boolean =>
   operations.length < OPERATIONS_MAX &&
   operations.filter(({ outcome }) => outcome === 'open').length < OPEN_MAX
+
+/**
+ * Returns almost as many members as a packed collection can have, or a few more. So the collection is
+ * unpacked by this command, or by a later one.
+ */
+function manyWords(rng: Rng, token: string): string[] {
+  const count = PACKED_MEMBERS_MAX + rng.between(-3, 1)
+  const names = Array.from({ length: count }, (_, i) => `f${i}`)
+  return token === '$many' ? names : names.flatMap((name) => [name, '1'])
+}

@@ -4,6 +4,7 @@
  *
  * - `$a`, `$b`: keys of the group's type; `$s`: a string; `$n`: a counter; `$k`: any of them;
  * - `$v`: a value that no other command has; `$m`: a member or field; `$dump`: a payload of DUMP;
+ * - `$many`, `$manyFields`: about as many members, or fields with values, as a packed collection can have;
  * - `$i`: a small integer; `$c`: a small positive one;
  * - `$ms`, `$seconds`: a time to live that ends during the run;
  * - `@name`: a script of `SCRIPTS`; `#name`: its hash.
@@ -23,15 +24,16 @@ export const BY_TYPE = {
   hash: lines(`
     hset $a $m $v; hset $b $m $v $m $v; hmset $a $m $v; hsetnx $a $m $v; hincrby $a count $i; hdel $a $m $m
     hincrbyfloat $b count 0.5; hget $a $m; hmget $a $m $m; hgetall $a; hkeys $a; hvals $b; hlen $a
-    hexists $a $m; hstrlen $a $m; hrandfield $a 100; hscan $a 0 COUNT 100`),
+    hexists $a $m; hstrlen $a $m; hrandfield $a 1000; hscan $a 0 COUNT 1000; hset $a $manyFields`),
   list: lines(`
     lpush $a $v $m; rpush $a $v; rpush $b $m; lpushx $a $v; rpushx $b $v; lpop $a $c|; rpop $a; llen $a
     lrange $a 0 -1; lindex $a $i; lpos $a $m; lset $a $i $v; linsert $a BEFORE|AFTER $m $v; lrem $a $i $m
     ltrim $a $i $i; lmove $a $b LEFT|RIGHT LEFT|RIGHT; rpoplpush $b $a`),
   set: lines(`
-    sadd $a $m $v; sadd $b $m $m; srem $a $m; scard $a; sismember $a $m; smismember $a $m $m; spop $b 100
-    srandmember $a 100; sscan $a 0 COUNT 100; smove $a $b $m; smembers $a; sinter $a $b; sunion $a $b
-    sdiff $a $b; sinterstore $b $a $b; sunionstore $a $a $b; sdiffstore $b $a $b; sintercard 2 $a $b`),
+    sadd $a $m $v; sadd $b $m $m; srem $a $m; scard $a; sismember $a $m; smismember $a $m $m; spop $b 1000
+    srandmember $a 1000; sscan $a 0 COUNT 1000; smove $a $b $m; smembers $a; sinter $a $b; sunion $a $b
+    sdiff $a $b; sinterstore $b $a $b; sunionstore $a $a $b; sdiffstore $b $a $b; sintercard 2 $a $b
+    sadd $a $many`),
   zset: lines(`
     zadd $a NX|XX|GT|CH| $i $m; zadd $a $i $m $i $m; zadd $b 0 $m 0 $m; zincrby $a $i $m; zrem $a $m; zcard $a
     zscore $a $m; zmscore $a $m $m; zrank $a $m; zrevrank $a $m; zpopmin $a; zpopmax $a $c; zrandmember $a 100

@@ -79,7 +79,7 @@ describe('a member of a quorum', () => {
     if (ending[0] !== 'PEXPIRE') expect(partsOf(leader)).toBe(10_001)
     await world.pass(2_000)
     await call('DEL', 'h')
-    await call('HSET', 'h', 'f7', 'new')
+    await call('HSET', 'h', 'f7', 'too large to be packed'.repeat(200))
     expect([...world.nodes.values()].map(partsOf)).toEqual([1, 1, 1])
   })
 

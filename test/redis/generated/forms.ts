@@ -2,6 +2,7 @@
  * Generates requests for every Redis command that we support, with numbers near the limits of 32, 53 and 64
  * bits.
  */
+import { PACKED_MEMBERS_MAX } from '../../../protocol/collections.ts'
 import type { Rng } from '../../../sim/kernel/rng.ts'
 
 const around = (bits: bigint): string[] =>
@@ -18,13 +19,15 @@ const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   /** A member, a field or a value. */
   M: [['a', 'b', 'c', 'd', 'aa', '', '1', '7', '\xff\x00', 'x'.repeat(70)]],
   V: [['a', 'hello', '', '\xff\x00', '1.5', 'x'.repeat(70)], SMALL, EDGES],
+  /** A member or a value of which a packed collection can hold one, or none. */
+  H: [['h'.repeat(2100), 'i'.repeat(2100), 'j'.repeat(3900)]],
   /** An integer. */
   I: [SMALL, SMALL, SMALL, SMALL, EDGES, EDGES, EDGES, EDGES, NO_INTEGERS],
   /**
    * The count argument of a command that returns random members. It selects all members or none, so that both
    * servers return the same members.
    */
-  A: [['0', '100', 'x'], POSITIVE],
+  A: [['0', '10000', 'x'], POSITIVE],
   /**
    * An offset into a string. It is either small, or so large that Redis refuses it, so that no huge value is
    * created.
@@ -58,7 +61,8 @@ const FORMS: Readonly<Record<string, string>> = {
     BITFIELD K OVERFLOW WRAP|SAT|FAIL SET|INCRBY F O I GET i64 0 GET i64 64 GET i64 128`,
   hash: `
     HSET|HMSET K M V ?M,V; HSETNX K M V; HINCRBY K M I; HINCRBYFLOAT K M S; HDEL|HMGET K M ?M
-    HGET|HSTRLEN|HEXISTS K M; HLEN|HGETALL|HKEYS|HVALS K; HSCAN K 0 COUNT A; HRANDFIELD K A ?WITHVALUES`,
+    HGET|HSTRLEN|HEXISTS K M; HLEN|HGETALL|HKEYS|HVALS K; HSCAN K 0 COUNT A; HRANDFIELD K A ?WITHVALUES
+    HSET K M H; HSET|HDEL K FIELDS`,
   list: `
     LPUSH|RPUSH|LPUSHX|RPUSHX K M ?M ?M; LPOP|RPOP K ?I; LLEN K; LRANGE|LTRIM K I I; LINDEX K I
     LSET|LREM K I M; LINSERT K BEFORE|AFTER M M; RPOPLPUSH K K; LMOVE K K LEFT|RIGHT LEFT|RIGHT
@@ -66,7 +70,7 @@ const FORMS: Readonly<Record<string, string>> = {
   set: `
     SADD|SADD|SREM|SMISMEMBER K M ?M ?M; SISMEMBER K M; SCARD|SMEMBERS K; SPOP|SRANDMEMBER K A; SMOVE K K M
     SSCAN K 0 COUNT A; SINTER|SUNION|SDIFF|SINTERSTORE|SUNIONSTORE|SDIFFSTORE K K ?K
-    SINTERCARD 2 K K ?LIMIT,I`,
+    SINTERCARD 2 K K ?LIMIT,I; SADD|SREM|SISMEMBER K H; SADD|SREM K MEMBERS`,
   zset: `
     ZADD K S M ?S,M; ZADD K ?NX|XX|GT|LT ?CH ?INCR S M; ZINCRBY K S M; ZREM|ZMSCORE K M ?M; ZCARD K
     ZSCORE|ZRANK|ZREVRANK K M; ZCOUNT|ZREMRANGEBYSCORE K B B; ZPOPMIN|ZPOPMAX K ?I; ZREMRANGEBYRANK K I I
@@ -111,6 +115,7 @@ export function firstRequests(rng: Rng): string[][] {
   return [
     ...fill('string', 'SET K V'),
     ...fill('hash', 'HSET K M V M V M V'),
+    ...(rng.chance(0.5) ? [...fill('hash', 'HSET K FIELDS'), ...fill('set', 'SADD K MEMBERS')] : []),
     ...fill('list', 'RPUSH K M M M M M'),
     ...fill('set', 'SADD K M M M M'),
     ...fill('zset', 'ZADD K 1 M 2 M 2 M 9007199254740992 M'),
@@ -132,5 +137,11 @@ function wordsOf(rng: Rng, type: string, tokens: readonly string[]): string[] {
   return tokens
     .filter((token) => !token.startsWith('?') || rng.chance(0.5))
     .flatMap((token) => rng.pick(token.replace('?', '').split('|')).split(','))
-    .map(word)
+    .flatMap((name) => (name === 'MEMBERS' || name === 'FIELDS' ? many(rng, name) : word(name)))
+}
+
+/** Returns about as many members, or fields with values, as a packed collection can have. */
+function many(rng: Rng, what: 'MEMBERS' | 'FIELDS'): string[] {
+  const names = Array.from({ length: PACKED_MEMBERS_MAX + rng.between(-6, 1) }, (_, i) => `${i}`)
+  return what === 'MEMBERS' ? names : names.flatMap((name) => [name, name])
 }

@@ -1,0 +1,178 @@
+/**
+ * The body of a packed hash or set. It begins with an index, which has the position (four bytes) and the start
+ * (two bytes) of each member, for a binary search. The members follow in the same order, by position and then
+ * by name, which is also the order of a large collection's parts.
+ *
+ * Each name, and in a hash each value, is stored as a bulk string of the Redis protocol (`$3\r\nabc\r\n`). So a
+ * reply that lists all members is one copy of these bytes.
+ */
+import { POSITION_BYTES } from './collections.ts'
+
+const INDEX_BYTES = POSITION_BYTES + 2
+const [CR, LF, DOLLAR, ZERO] = [13, 10, 36, 48]
+const NO_VALUE = new Uint8Array(0)
+
+export interface Member {
+  readonly name: string
+  /** The value of a field. It is empty for a member of a set. */
+  readonly value: Uint8Array
+  /** The position of the member in the collection's order: a hash of its name, from 1 to 2^32 - 1. */
+  readonly position: number
+}
+
+/** The members in a body. The body is never modified: a change returns a new one. */
+export class PackedMembers {
+  readonly body: Uint8Array
+  readonly size: number
+  readonly #hasValues: boolean
+
+  constructor(type: 'hash' | 'set', body: Uint8Array, size: number) {
+    this.body = body
+    this.size = size
+    this.#hasValues = type === 'hash'
+  }
+
+  /** Returns the index of the first member whose position is not less than the given one. */
+  firstFrom(position: number): number {
+    let low = 0
+    for (let high = this.size; low < high; ) {
+      const middle = (low + high) >>> 1
+      if (this.#positionAt(middle) < position) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  /** Returns the index of a member. If it is absent, returns `~index` for the index that it would get. */
+  find(name: string, position: number): number {
+    let index = this.firstFrom(position)
+    for (; index < this.size && this.#positionAt(index) === position; index++) {
+      const order = this.#compareName(index, name)
+      if (order === 0) return index
+      if (order > 0) break
+    }
+    return ~index
+  }
+
+  at(index: number): Member {
+    const { body } = this
+    const start = this.startOf(index)
+    let name = ''
+    for (let i = contentAt(body, start), end = this.nameEndOf(index) - 2; i < end; i++)
+      name += String.fromCharCode(body[i] ?? 0)
+    return { name, value: this.valueAt(index), position: this.#positionAt(index) }
+  }
+
+  valueAt(index: number): Uint8Array {
+    if (!this.#hasValues) return NO_VALUE
+    return this.body.subarray(contentAt(this.body, this.nameEndOf(index)), this.startOf(index + 1) - 2)
+  }
+
+  /** Returns where a member begins in the body. For the index `size`, that is the end of the body. */
+  startOf(index: number): number {
+    const { body, size } = this
+    if (index === size) return body.length
+    const at = index * INDEX_BYTES + POSITION_BYTES
+    return size * INDEX_BYTES + (((body[at] ?? 0) << 8) | (body[at + 1] ?? 0))
+  }
+
+  /** Returns where the bulk string of a member's name ends, and that of its value begins. */
+  nameEndOf(index: number): number {
+    const { body } = this
+    let at = this.startOf(index) + 1
+    let length = 0
+    for (; at < body.length && body[at] !== CR; at++) length = 10 * length + (body[at] ?? 0) - ZERO
+    return at + length + 4
+  }
+
+  /** Returns the length that the body has after `with`. */
+  bytesWith(found: number, { name, value }: Member): number {
+    const replaced = found < 0 ? -INDEX_BYTES : this.startOf(found + 1) - this.startOf(found)
+    return this.body.length - replaced + this.#bytesOf(name, value)
+  }
+
+  /** Returns these members with one more, or with a new value. `found` is what `find` has returned for it. */
+  with(found: number, member: Member): PackedMembers {
+    return found < 0 ? this.#spliced(~found, ~found, member) : this.#spliced(found, found + 1, member)
+  }
+
+  without(index: number): PackedMembers {
+    return this.#spliced(index, index + 1, null)
+  }
+
+  /** Replaces the members from index `from` to before `to` by `member`, or by none. */
+  #spliced(from: number, to: number, member: Member | null): PackedMembers {
+    const old = this.body
+    const [first, start, end] = [this.size * INDEX_BYTES, this.startOf(from), this.startOf(to)]
+    const next = member === null ? from : from + 1
+    const size = next + this.size - to
+    const growth = (member === null ? 0 : this.#bytesOf(member.name, member.value)) - (end - start)
+    const body = new Uint8Array(size * INDEX_BYTES + old.length - first + growth)
+    body.set(old.subarray(0, from * INDEX_BYTES))
+    for (let i = to; i < this.size; i++)
+      writeIndex(body, next + i - to, this.#positionAt(i), this.startOf(i) - first + growth)
+    body.set(old.subarray(first, start), size * INDEX_BYTES)
+    let at = size * INDEX_BYTES + start - first
+    if (member !== null) {
+      writeIndex(body, from, member.position, start - first)
+      at = writeBulk(body, at, member.name)
+      if (this.#hasValues) at = writeBulk(body, at, member.value)
+    }
+    body.set(old.subarray(end), at)
+    return new PackedMembers(this.#hasValues ? 'hash' : 'set', body, size)
+  }
+
+  #bytesOf(name: string, value: Uint8Array): number {
+    return bulkBytes(name.length) + (this.#hasValues ? bulkBytes(value.length) : 0)
+  }
+
+  #positionAt(index: number): number {
+    const { body } = this
+    const at = index * INDEX_BYTES
+    const low = ((body[at + 1] ?? 0) << 16) | ((body[at + 2] ?? 0) << 8) | (body[at + 3] ?? 0)
+    return (body[at] ?? 0) * 2 ** 24 + low
+  }
+
+  /** Returns a number below 0, 0 or above 0 if the member's name sorts before, like or after `name`. */
+  #compareName(index: number, name: string): number {
+    const { body } = this
+    const start = contentAt(body, this.startOf(index))
+    const length = this.nameEndOf(index) - 2 - start
+    for (let i = 0; i < length && i < name.length; i++) {
+      const order = (body[start + i] ?? 0) - name.charCodeAt(i)
+      if (order !== 0) return order
+    }
+    return length - name.length
+  }
+}
+
+/** Returns where the content of the bulk string at `at` begins. */
+function contentAt(body: Uint8Array, at: number): number {
+  let end = at + 2
+  while (end < body.length && body[end] !== CR) end++
+  return end + 2
+}
+
+const bulkBytes = (length: number): number => String(length).length + length + 5
+
+function writeIndex(body: Uint8Array, index: number, position: number, start: number): void {
+  const at = index * INDEX_BYTES
+  for (let i = 0; i < POSITION_BYTES; i++) body[at + i] = position >>> (24 - 8 * i)
+  body[at + POSITION_BYTES] = start >>> 8
+  body[at + POSITION_BYTES + 1] = start
+}
+
+/** @returns the end of what it has written. */
+function writeBulk(body: Uint8Array, start: number, content: string | Uint8Array): number {
+  let at = start
+  body[at++] = DOLLAR
+  for (const digit of String(content.length)) body[at++] = digit.charCodeAt(0)
+  body[at++] = CR
+  body[at++] = LF
+  if (typeof content !== 'string') body.set(content, at)
+  else for (let i = 0; i < content.length; i++) body[at + i] = content.charCodeAt(i)
+  at += content.length
+  body[at++] = CR
+  body[at++] = LF
+  return at
+}
