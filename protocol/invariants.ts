@@ -14,6 +14,7 @@ export const INVARIANTS = {
   CommitAfterReturn: 'no write commits while a client may still answer reads of its key by itself',
   ExpiryByHead:
     'a strong read shows a key that is past its time only if the head has found it alive, and hides none by a clock',
+  TrimUnseen: 'the background steps that finish a trim change nothing that a reader can see',
   ExactlyOnce: 'a request of a client session takes effect at most once, and a retry gets the first result',
   WriteOrder: 'writes of one client to one key take effect in the order of their calls',
   OneOwner: 'a slot belongs to exactly one chain, and no other chain serves it',

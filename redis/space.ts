@@ -330,8 +330,7 @@ export class Space {
     const root = rootOf(source.value)
     const { expiresAtWallMs } = source
     if (root === null) return this.put(to, source.value, { type: 'set', atWallMs: expiresAtWallMs })
-    if ((root.counts[0] ?? 0) > COPIED_MAX)
-      throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
+    refuseLargeCopy(root)
     const born = this.#state.seq
     // First delete any old collection at `to`. A member's key contains the seq of the log entry that created
     // its collection. If the current entry also created the old collection, the old members would otherwise
@@ -455,6 +454,12 @@ export class Space {
   get mutations(): Mutation[] {
     return this.#changes.mutations((key) => this.#stored(key) !== null)
   }
+}
+
+/** @throws {ReplyError} the collection has too many members to be copied. */
+export function refuseLargeCopy({ counts: [size = 0] }: Root): void {
+  if (size > COPIED_MAX)
+    throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
 }
 
 /**

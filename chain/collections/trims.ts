@@ -5,9 +5,10 @@
  *
  * A step changes nothing that a reader can see, so it does not write the root. Every step writes the record.
  */
-import { collectionOfTrim, rootOf, TRIMS } from '../../protocol/collections.ts'
+import { collectionOfTrim, isReserved, rootOf, TRIMS } from '../../protocol/collections.ts'
 import type { Write } from '../../protocol/entry.ts'
 import { asMillis, type Key } from '../../protocol/ids.ts'
+import { invariant } from '../../protocol/invariants.ts'
 import { Budget } from '../background/budget.ts'
 import type { Outbox } from '../events.ts'
 import type { ProgramRunner, ProgramState } from '../programs/programs.ts'
@@ -39,7 +40,13 @@ export function trimStep(
   if (found === null || rootOf(found.value)?.born !== born)
     return [{ key: record, value: null, expiresAtWallMs: NEVER }]
   const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
-  return programRunner(call, { trimBudget: budget, wallMs: NEVER, ...keys }).writes.map((write) => ({
+  const { writes } = programRunner(call, { trimBudget: budget, wallMs: NEVER, ...keys })
+  invariant(
+    'TrimUnseen',
+    writes.every((write) => isReserved(write.key)),
+    () => `a step for ${JSON.stringify(key)} writes a key that clients read`,
+  )
+  return writes.map((write) => ({
     key: write.key,
     value: write.type === 'put' ? write.value : null,
     expiresAtWallMs: NEVER,

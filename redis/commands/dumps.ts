@@ -3,13 +3,13 @@ import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { rootOf } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
+import { type Collection, NO_VALUE, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { itemsBetween, push } from '../list.ts'
+import { List, putList } from '../list.ts'
 import { int64, latin1, textOf } from '../numbers.ts'
 import { DumpWriter, readDump } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
-import { FIELDS_EXPIRE, type RdbValue } from '../rdb/value-reader.ts'
+import { FIELDS_EXPIRE, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
 import { ReplyError, ReplyTooLong, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import { scoreOf, setScore } from '../sorted-set.ts'
@@ -21,6 +21,7 @@ import { expiryAt } from './set-options.ts'
  * which has a limited number of writes.
  */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
+const TOO_MANY = `ERR more than ${MEMBERS_MAX} members cannot be restored at once`
 /**
  * The maximum size of a payload and its decompressed strings together. The largest allowed value always fits.
  */
@@ -31,34 +32,41 @@ const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
  * separately.
  */
 const COST_OF_DUMPED = 2
+/** The same for an item of a list, which is copied without a conversion. */
+const COST_OF_DUMPED_ITEM = 0.5
 
 const dump: Run = (space, args, reply) => {
   const key = keyAt(args, 1)
   const found = space.item(key)
   if (found === null) return reply.null()
-  const type = rootOf(found.value)?.type ?? 'string'
-  const writer = new DumpWriter(type)
-  const collection = type === 'string' ? null : collectionAt(space, key, type)
-  if (collection === null) writer.string(found.value)
-  else {
-    space.spend(collection.size * COST_OF_DUMPED)
-    writeMembers(collection, writer)
-  }
+  const root = rootOf(found.value)
+  const writer = new DumpWriter(root?.type ?? 'string')
+  space.spend((root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED))
+  if (root === null) writer.string(found.value)
+  else if (root.type === 'list') writeItems(new List(space, key, root), writer)
+  else writeMembers(openCollection(space, key, root.type), writer)
   space.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
+}
+
+/** @throws {ReplyError} there are too many items for one reply. */
+function writeItems(list: List, writer: DumpWriter): void {
+  writer.count(list.size)
+  for (const item of list.between(0, list.size)) {
+    writer.string(item)
+    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLong(READ_BYTES_MAX)
+  }
 }
 
 /** @throws {ReplyError} there are too many members for one reply. */
 function writeMembers(collection: Collection, writer: DumpWriter): void {
   const { type, size } = collection
   writer.count(size)
-  if (type === 'list') for (const item of itemsBetween(collection, 0, size)) add(item)
-  else
-    for (const { name, value } of collection.members()) {
-      add(latin1(name))
-      if (type === 'hash') add(value)
-      else if (type === 'zset') writer.score(scoreOf(value))
-    }
+  for (const { name, value } of collection.members()) {
+    add(latin1(name))
+    if (type === 'hash') add(value)
+    else if (type === 'zset') writer.score(scoreOf(value))
+  }
 
   function add(bytes: Uint8Array): void {
     writer.string(bytes)
@@ -121,12 +129,12 @@ function putValue(space: Space, key: Key, value: RdbValue | null): void {
   if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)
   // Copy the data. It may point into the payload, which would then stay in memory.
   if (value.type === 'string') return space.put(key, new Uint8Array(value.value), NEVER)
+  if (value.type === 'list') return putList(space, key, itemsIn(value.members))
   space.delete(key)
   const collection = openCollection(space, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
     if (expiresAt !== undefined) throw new ReplyError(`ERR ${FIELDS_EXPIRE}`)
-    if (collection.size === MEMBERS_MAX)
-      throw new ReplyError(`ERR more than ${MEMBERS_MAX} members cannot be restored at once`)
+    if (collection.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
     const size = collection.size
     addMember(collection, textOf(name), bytes)
     if (collection.size === size) throw new RdbError('a member is there twice')
@@ -135,10 +143,18 @@ function putValue(space: Space, key: Key, value: RdbValue | null): void {
   collection.close()
 }
 
+/** @throws {RdbError} the items are corrupt. */
+function itemsIn(members: Iterable<RdbMember>): Uint8Array[] {
+  const items: Uint8Array[] = []
+  for (const [, item] of members)
+    if (items.push(new Uint8Array(item)) > MEMBERS_MAX) throw new ReplyError(TOO_MANY)
+  if (items.length === 0) throw new RdbError('a collection is empty')
+  return items
+}
+
 function addMember(collection: Collection, name: string, value: Buffer): void {
   const { type } = collection
-  if (type === 'list') push(collection, 'right', new Uint8Array(value))
-  else if (type === 'zset') setScore(collection, name, scoreOf(value))
+  if (type === 'zset') setScore(collection, name, scoreOf(value))
   else collection.set(name, type === 'set' ? NO_VALUE : new Uint8Array(value))
 }
 

@@ -1,30 +1,19 @@
 /** Commands on lists. None of them blocks to wait for an item. */
-import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
-import {
-  dropItems,
-  type End,
-  itemAt,
-  itemsBetween,
-  itemsFrom,
-  push,
-  replaceItems,
-  setItem,
-  take,
-} from '../list.ts'
-import { integer, textOf } from '../numbers.ts'
+import { type End, type List, listAt, openList } from '../list.ts'
+import { integer } from '../numbers.ts'
 import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
-import { countAt, size } from './members.ts'
+import { countAt } from './members.ts'
 
 const LIST = { group: 'list', keys: ONE_KEY } as const
 const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
-const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'list')
+const stored = (space: Space, args: Args): List | null => listAt(space, keyAt(args, 1))
 
 /** Implements LPUSH and RPUSH and, with `onlyIfThere`, LPUSHX and RPUSHX. */
 const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
@@ -34,9 +23,11 @@ const pushing = (name: string, end: End, onlyIfThere = false): Command => ({
   summary: 'Adds items at an end.',
   run: (space, args, reply) => {
     const key = keyAt(args, 1)
-    const list = onlyIfThere ? collectionAt(space, key, 'list') : openCollection(space, key, 'list')
+    const list = onlyIfThere ? listAt(space, key) : openList(space, key)
     if (list === null) return reply.integer(0)
-    for (let i = 2; i < args.count; i++) push(list, end, args.bytes(i))
+    const items: Uint8Array[] = []
+    for (let i = 2; i < args.count; i++) items.push(args.bytes(i))
+    list.push(end, items)
     list.close()
     reply.integer(list.size)
   },
@@ -56,41 +47,43 @@ const popping = (name: string, end: End): Command => ({
     if (list === null) return count === null ? reply.null() : reply.nullArray()
     const taken = Math.min(count ?? 1, list.size)
     if (count !== null) reply.array(taken)
-    for (let i = 0; i < taken; i++) reply.bulkOrNull(take(list, end))
-    if (taken > 0) list.close()
+    if (taken === 0) return
+    for (const item of list.pop(end, taken)) reply.bulk(item)
+    list.close()
   },
 })
 
 /** Turns an index that may count from the end into one that counts from the beginning. */
-const fromStart = (index: number, list: Collection): number => (index < 0 ? list.size + index : index)
+const fromStart = (index: number, list: List): number => (index < 0 ? list.size + index : index)
 
 /** Converts the start and stop arguments to a range of indices. `to` is exclusive. */
-function indicesAt(args: Args, list: Collection): { readonly from: number; readonly to: number } {
-  const from = Math.max(0, fromStart(integer(args, 2), list))
-  const to = Math.min(list.size, fromStart(integer(args, 3), list) + 1)
+function rangeOf(start: number, stop: number, list: List): { readonly from: number; readonly to: number } {
+  const from = Math.max(0, fromStart(start, list))
+  const to = Math.min(list.size, fromStart(stop, list) + 1)
   return from < to ? { from, to } : { from: list.size, to: list.size }
 }
 
 const range: Steps = function* (space, args, reply) {
-  for (const i of [2, 3]) integer(args, i)
+  const [start, stop] = [integer(args, 2), integer(args, 3)]
   const list = stored(space, args)
-  const { from, to } = list === null ? { from: 0, to: 0 } : indicesAt(args, list)
+  if (list === null) return reply.array(0)
+  const { from, to } = rangeOf(start, stop, list)
   reply.array(to - from)
-  for (const item of list === null ? [] : itemsFrom(list, from, to)) {
-    reply.bulk(item)
-    yield
+  for (let at = from; at < to; ) {
+    at = list.replySome(at, to, reply)
+    if (at < to) yield
   }
 }
 
 const trim: Run = (space, args, reply) => {
-  for (const i of [2, 3]) integer(args, i)
+  const [start, stop] = [integer(args, 2), integer(args, 3)]
   const list = stored(space, args)
   if (list !== null) {
-    const { from, to } = indicesAt(args, list)
-    if (from === to) space.delete(list.key)
+    const { from, to } = rangeOf(start, stop, list)
+    if (from === to) space.delete(keyAt(args, 1))
     else {
-      dropItems(list, 'right', list.size - to)
-      dropItems(list, 'left', from)
+      list.drop('right', list.size - to)
+      list.drop('left', from)
       list.close()
     }
   }
@@ -99,7 +92,10 @@ const trim: Run = (space, args, reply) => {
 
 const get: Run = (space, args, reply) => {
   const list = stored(space, args)
-  reply.bulkOrNull(list === null ? null : itemAt(list, fromStart(integer(args, 2), list)))
+  if (list === null) return reply.null()
+  const index = fromStart(integer(args, 2), list)
+  if (index < 0 || index >= list.size) reply.null()
+  else list.replySome(index, index + 1, reply)
 }
 
 const set: Run = (space, args, reply) => {
@@ -107,7 +103,7 @@ const set: Run = (space, args, reply) => {
   if (list === null) throw new ReplyError(NO_KEY)
   const index = fromStart(integer(args, 2), list)
   if (index < 0 || index >= list.size) throw new ReplyError('ERR index out of range')
-  setItem(list, index, args.bytes(3))
+  list.set(index, [args.bytes(3)])
   list.close()
   reply.ok()
 }
@@ -118,33 +114,19 @@ const insert: Run = (space, args, reply) => {
   if (where !== 'BEFORE' && where !== 'AFTER') syntaxError()
   const list = stored(space, args)
   if (list === null) return reply.integer(0)
-  const [pivot] = indicesOf(list, args.text(3), { isReverse: false, count: 1 })
+  const [pivot] = list.indicesOf(args.bytes(3), 'left')
   if (pivot === undefined) return reply.integer(-1)
-  const at = where === 'BEFORE' ? pivot : pivot + 1
-  replaceItems(list, { from: at, to: at }, [args.bytes(4)])
+  list.insert(where === 'BEFORE' ? pivot : pivot + 1, args.bytes(4))
   list.close()
   reply.integer(list.size)
 }
 
-interface Search {
-  /** Whether to begin at the end. */
-  readonly isReverse: boolean
-  /** The maximum number of indices to return. 0 means all. */
-  readonly count: number
-  /** The maximum number of items to examine. 0 means all. */
-  readonly itemsMax?: number
-}
-
-/** Finds an item. @returns its indices, in the order of the search. */
-function indicesOf(list: Collection, item: string, { isReverse, count, itemsMax = 0 }: Search): number[] {
-  const looked = itemsMax === 0 ? list.size : Math.min(itemsMax, list.size)
-  const from = isReverse ? list.size - looked : 0
+/** Skips some indices of a search, and then takes `count` of them, or all if it is 0. */
+function some(indices: Iterable<number>, { skipped, count }: { skipped: number; count: number }): number[] {
   const found: number[] = []
-  itemsBetween(list, from, from + looked).forEach((each, i) => {
-    if (textOf(each) === item) found.push(from + i)
-  })
-  if (isReverse) found.reverse()
-  return count === 0 ? found : found.slice(0, count)
+  let seen = 0
+  for (const index of indices) if (++seen > skipped && found.push(index) === count) break
+  return found
 }
 
 /** Runs LREM key count item. A negative count begins at the end. */
@@ -152,13 +134,10 @@ const remove: Run = (space, args, reply) => {
   const count = integer(args, 2)
   const list = stored(space, args)
   if (list === null) return reply.integer(0)
-  const found = indicesOf(list, args.text(3), { isReverse: count < 0, count: Math.abs(count) })
+  const indices = list.indicesOf(args.bytes(3), count < 0 ? 'right' : 'left')
+  const found = some(indices, { skipped: 0, count: Math.abs(count) })
   if (found.length > 0) {
-    const gone = new Set(found)
-    const ends = [found[0] ?? 0, found.at(-1) ?? 0]
-    const [from, to] = [Math.min(...ends), Math.max(...ends) + 1]
-    const kept = itemsBetween(list, from, to).filter((_, i) => !gone.has(from + i))
-    replaceItems(list, { from, to }, kept)
+    list.remove(count < 0 ? found.reverse() : found)
     list.close()
   }
   reply.integer(found.length)
@@ -181,12 +160,11 @@ const position: Run = (space, args, reply) => {
     if (rank === 0) throw new ReplyError(RANK_ZERO)
   }
   const list = stored(space, args)
-  const all = list === null ? [] : indicesOf(list, args.text(2), { isReverse: rank < 0, count: 0, itemsMax })
-  const found = all.slice(Math.abs(rank) - 1)
+  const indices = list?.indicesOf(args.bytes(2), rank < 0 ? 'right' : 'left', itemsMax || list.size) ?? []
+  const found = some(indices, { skipped: Math.abs(rank) - 1, count: count ?? 1 })
   if (count !== null) {
-    const shown = count === 0 ? found : found.slice(0, count)
-    reply.array(shown.length)
-    for (const index of shown) reply.integer(index)
+    reply.array(found.length)
+    for (const index of found) reply.integer(index)
   } else if (found[0] === undefined) reply.null()
   else reply.integer(found[0])
 }
@@ -201,13 +179,12 @@ function move(space: Space, args: Args, reply: ReplyWriter, [from, to]: readonly
   const source = stored(space, args)
   if (source === null) return reply.null()
   const isSame = keyAt(args, 1) === keyAt(args, 2)
-  const target = isSame ? source : openCollection(space, keyAt(args, 2), 'list')
-  const item = take(source, from)
-  if (item === null) return reply.null()
-  push(target, to, item)
+  const target = isSame ? source : openList(space, keyAt(args, 2))
+  const items = source.pop(from, 1)
+  target.push(to, items)
   if (!isSame) source.close()
   target.close()
-  reply.bulk(item)
+  reply.bulkOrNull(items[0] ?? null)
 }
 
 export const LIST_COMMANDS: readonly Command[] = [
@@ -223,7 +200,7 @@ export const LIST_COMMANDS: readonly Command[] = [
     arity: 2,
     flags: ['readonly', 'fast'],
     summary: 'Counts the items.',
-    run: size('list'),
+    run: (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0),
   },
   { ...READ, name: 'lrange', arity: 4, summary: 'Reads a range of items.', ...inSteps(range) },
   { ...READ, name: 'lindex', arity: 3, summary: 'Reads the item at an index.', run: get },

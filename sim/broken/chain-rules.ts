@@ -167,6 +167,10 @@ export const CHAIN_RULES = {
     rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',
     mutant: { change: () => false, noticed: { seed: 3 } },
   },
+  'trims-see-the-clean-store': {
+    rule: 'the head deletes a trimmed part only if the newest root, committed or not, does not use it',
+    mutant: { change: cleanVersionsOf, noticed: { seed: 1 } },
+  },
   'borrowed-sessions': {
     rule: 'only its owner can use a client session',
     mutant: { change: ownedByTheSender, noticed: { seed: 2 } },
@@ -238,6 +242,10 @@ function withCleanStoreForPrograms(
     context.newestFrom = () => []
   }
   return context
+}
+
+function cleanVersionsOf(_newest: unknown, replica: Replica): (key: Key) => unknown {
+  return (key) => replica.store.get(key)
 }
 
 function ownedByTheSender(

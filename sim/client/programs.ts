@@ -14,7 +14,7 @@ import {
 } from '../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../protocol/codec/fields.ts'
-import { MEMBERS, partsOf, rootOf, rootToBytes } from '../../protocol/collections.ts'
+import { MEMBERS, partsOf, type Root, rootOf, rootToBytes, trimOf } from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Call, Mutation, ReadCommand, Versioned, WriteCommand } from '../../protocol/commands.ts'
 import type { Write } from '../../protocol/entry.ts'
@@ -40,6 +40,8 @@ export function asProgram<D extends Drawn>(drawn: D, inHashes: boolean): D {
 
 /** Runs a program from `asProgram` on a replica. */
 export function runSimProgram({ keys, payload }: Call, state: ProgramState): ProgramOutcome {
+  if (state.trimBudget !== undefined)
+    return { writes: keys.flatMap((key) => new RegistersInHashes(state).cleanupOf(key)), reply: payload }
   const reader = new FieldReader(payload)
   const hashes = reader.flag() ? new RegistersInHashes(state) : null
   const command = readWriteCommand(reader)
@@ -59,7 +61,10 @@ const mutationOf = ({ key, value, expiresAtWallMs }: Write): Mutation =>
     ? { type: 'delete', key }
     : { type: 'put', key, value, expiry: { type: 'set', atWallMs: expiresAtWallMs } }
 
-/** Stores the value of each key as the only field of a hash (Redis's map type). */
+/**
+ * Stores the value of each key as the only field of a hash (Redis's map type). The field has one of two
+ * names, and the root says which.
+ */
 class RegistersInHashes {
   readonly #state: ProgramState
 
@@ -68,34 +73,51 @@ class RegistersInHashes {
   }
 
   newest(key: Key): Versioned | null {
-    const root = this.#state.newest(key)
-    const born = this.#bornOf(key)
-    const field = born === null ? null : this.#state.newest(fieldOf(key, born))
-    return root === null || field === null ? null : { ...root, value: field.value }
+    const found = this.#state.newest(key)
+    const root = this.#rootOf(key)
+    const field = root === null ? null : this.#state.newest(fieldOf(key, root.born, sideOf(root)))
+    return found === null || field === null ? null : { ...found, value: field.value }
   }
 
   /**
-   * Converts a write into changes of the key's hash. Half of the writes replace the hash instead of updating
-   * it, so that the servers must clean up many old hashes.
+   * Converts a write into changes of the key's hash. Half of the writes replace the hash, so that the servers
+   * must clean up many old hashes. The others switch to the field's other name and leave the old field
+   * behind, like a large trim. So the next write uses a part again that the head is about to delete.
    */
   changesOf({ key, value, expiresAtWallMs }: Write): readonly Mutation[] {
     if (value === null) return [{ type: 'delete', key }]
     const { seq } = this.#state
-    const born = (seq % 2 === 0 ? null : this.#bornOf(key)) ?? seq
-    const root = rootToBytes({ type: 'hash', born, counts: [1] })
+    const old = seq % 2 === 0 ? null : this.#rootOf(key)
+    const [born, side] = old === null ? [seq, 0] : [old.born, 1 - sideOf(old)]
+    const root = rootToBytes({ type: 'hash', born, counts: [1, side] })
+    const record = { key: trimOf(key, born), value: new Uint8Array(0), expiresAtWallMs: NEVER }
     return [
-      mutationOf({ key: fieldOf(key, born), value, expiresAtWallMs: asMillis(0) }),
+      mutationOf({ key: fieldOf(key, born, side), value, expiresAtWallMs: NEVER }),
       mutationOf({ key, value: root, expiresAtWallMs }),
+      ...(old === null ? [] : [mutationOf(record)]),
     ]
   }
 
-  #bornOf(key: Key): Seq | null {
-    const root = this.#state.newest(key)
-    return root === null ? null : (rootOf(root.value)?.born ?? null)
+  /** Deletes the field that a write has left behind, and the trim record. */
+  cleanupOf(key: Key): readonly Mutation[] {
+    const root = this.#rootOf(key)
+    if (root === null) return []
+    const keys = [fieldOf(key, root.born, 1 - sideOf(root)), trimOf(key, root.born)]
+    return keys.map((each) => ({ type: 'delete', key: each }))
+  }
+
+  #rootOf(key: Key): Root | null {
+    const found = this.#state.newest(key)
+    return found === null ? null : rootOf(found.value)
   }
 }
 
-const fieldOf = (key: Key, born: Seq): Key => asKey(`${partsOf(key, born)}${MEMBERS.hash}1234value`)
+const NEVER = asMillis(0)
+
+const sideOf = (root: Root): number => root.counts[1] ?? 0
+
+const fieldOf = (key: Key, born: Seq, side: number): Key =>
+  asKey(`${partsOf(key, born)}${MEMBERS.hash}1234value${side}`)
 
 /** Converts a program's result into the result that the plain command would have returned. */
 export function answerOf(drawn: Drawn, result: OperationResult): OperationResult {

@@ -1,25 +1,53 @@
 import type { CleanStore } from '../../chain/store/clean-store.ts'
-import { partIn, partsIn, partsOf, RESERVED, rootOf, TOMBSTONES } from '../../protocol/collections.ts'
+import {
+  partIn,
+  partsIn,
+  partsOf,
+  RESERVED,
+  type Root,
+  rootOf,
+  TOMBSTONES,
+  trimOf,
+} from '../../protocol/collections.ts'
+import { asKey, type Key } from '../../protocol/ids.ts'
+import { listItems } from '../../protocol/list-layout.ts'
 import { RuleViolation } from './violation.ts'
 
 const RULE = {
-  rule: 'each part of a collection belongs to a living root or lies in a tombstone',
+  rule: 'each part of a collection belongs to a living root, or a tombstone or a trim record covers it',
   section: '3.2',
 }
 
 /**
  * Checks for leaked storage. Each part of a collection (a hash, a set and so on) is stored under its own key.
- * It must belong to a collection that still exists, or be scheduled for deletion.
+ * A collection that still exists must use it, or it must be scheduled for deletion.
  */
 export function checkParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return
   const all = { after: null, limit: Number.MAX_SAFE_INTEGER }
   const dead = new Set(store.scan({ ...all, prefix: TOMBSTONES }).map(({ key }) => partsIn(key)))
+  const checked = new Set<Key>()
   for (const { key } of store.scan({ ...all, prefix: RESERVED })) {
     const part = partIn(key)
-    if (part === null || dead.has(part.siblings)) continue
+    if (part === null || dead.has(part.siblings) || checked.has(part.siblings)) continue
+    checked.add(part.siblings)
     const root = rootOf(store.get(part.key)?.value ?? new Uint8Array())
-    if (root === null || partsOf(part.key, root.born) !== part.siblings)
+    const isAlive = root !== null && partsOf(part.key, root.born) === part.siblings
+    if (!isAlive || (hasUnusedParts(store, root, part.siblings) && !store.get(trimOf(part.key, root.born))))
       throw new RuleViolation(RULE, `${who}: a part of ${JSON.stringify(part.key)} is lost`)
   }
+}
+
+/** @throws if a list lacks one of its parts. */
+function hasUnusedParts(store: CleanStore, root: Root, prefix: Key): boolean {
+  const parts = store.scan({ prefix, after: null, limit: Number.MAX_SAFE_INTEGER })
+  if (root.type !== 'list')
+    return parts.filter(({ key }) => partIn(key)?.type != null).length > (root.counts[0] ?? 0)
+  let used = 0
+  const partAt = (suffix: string) => {
+    used++
+    return store.get(asKey(prefix + suffix))?.value ?? null
+  }
+  for (const _ of listItems(root, partAt));
+  return parts.length > used
 }

@@ -4,8 +4,11 @@ import { answerCall } from '../../chain/programs/programs.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { toArguments } from '../../client/arguments.ts'
 import { OPERATORS } from '../../protocol/access.ts'
+import { RESERVED } from '../../protocol/collections.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { encodeProgram, programAnswerOf } from '../../protocol/programs.ts'
+import { decodeCommand, encodeCommand } from '../../replication/quorum/commands.ts'
+import { Housekeeping } from '../../replication/quorum/housekeeping.ts'
 import { applied } from '../../replication/quorum/state-machine.ts'
 import { runProgram } from '../support/program-host.ts'
 
@@ -57,6 +60,19 @@ describe('the members of a quorum agree', () => {
 })
 
 describe('a quorum', () => {
+  test('finishes a large trim by commands of its housekeeping', () => {
+    const items = Array.from({ length: 3000 }, (_, i) => `${i}`)
+    const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
+    const housekeeping = new Housekeeping()
+    for (let seq = 3; seq < 10; seq++)
+      for (const command of housekeeping.due(store, CHAIN_LIMITS, wallMs, wallMs)) {
+        const at = { epoch: asEpoch(1), seq: asSeq(seq) }
+        store.apply(applied(store, at, decodeCommand(encodeCommand(command)), RULES).entry)
+        housekeeping.done()
+      }
+    expect(store.scan({ prefix: RESERVED, after: null, limit: 100 })).toHaveLength(1)
+  })
+
   test.each([
     ['EVAL', 'return 1'],
     ['EVAL_RO', 'return 1'],

@@ -35,7 +35,9 @@ beforeAll(async () => {
   const members = numbers(MEMBERS)
   const pairs = members.flatMap((each) => [each, each])
   await wire.ask('SADD', 'set', ...members)
-  await wire.ask('RPUSH', 'list', ...members)
+  // The first items make the chunks so long that each of the later, larger items takes a lookup of its own.
+  await wire.ask('RPUSH', 'list', ...numbers(200))
+  await wire.ask('RPUSH', 'list', ...members.map((each) => each.padEnd(200)))
   await wire.ask('HSET', 'hash', ...pairs)
   await wire.ask('ZADD', 'zset', ...pairs)
   const { scan, get } = MemoryStore.prototype

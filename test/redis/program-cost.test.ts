@@ -107,15 +107,15 @@ test('a reply within a script has a bound', async () => {
 test('a command with more arguments or findings than fit on the stack is refused for its cost', () => {
   const [MANY, born] = [130_000, asSeq(1)]
   const stored = (value: Uint8Array) => ({ value, version: born, expiresAtWallMs: asMillis(0) })
-  const [root, item] = [
-    stored(rootToBytes({ type: 'list', born, counts: [MANY, 0] })),
-    stored(Buffer.from('x')),
+  const [root, chunk] = [
+    stored(rootToBytes({ type: 'list', born, counts: [4 * MANY, 0, 64], body: new Uint8Array(0) })),
+    stored(Buffer.from(`\0${'$1\r\nx\r\n'.repeat(64)}`)),
   ]
-  // A fake store in which every scan returns a full page of matching items. Storing so many items for real
-  // would be much slower.
+  // A fake store in which every part is a full chunk of matching items. Storing so many items for real would
+  // be much slower.
   const state: ProgramState = {
-    newest: (key) => (key === 'list' ? root : null),
-    newestFrom: ({ prefix, limit }) => Array(limit).fill({ key: prefix, ...item }),
+    newest: (key) => (key === 'list' ? root : key === 'none' ? null : chunk),
+    newestFrom: () => [],
     seq: asSeq(2),
     wallMs: asMillis(1),
     isRepeated: true,

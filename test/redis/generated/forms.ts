@@ -21,6 +21,8 @@ const CHOICES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   V: [['a', 'hello', '', '\xff\x00', '1.5', 'x'.repeat(70)], SMALL, EDGES],
   /** A member or a value of which a packed collection can hold one, or none. */
   H: [['h'.repeat(2100), 'i'.repeat(2100), 'j'.repeat(3900)]],
+  /** An item that is too large for a chunk of a list, or for its root. */
+  X: [['y'.repeat(300), 'z'.repeat(300), 'y'.repeat(5000)]],
   /** An integer. */
   I: [SMALL, SMALL, SMALL, SMALL, EDGES, EDGES, EDGES, EDGES, NO_INTEGERS],
   /**
@@ -66,6 +68,7 @@ const FORMS: Readonly<Record<string, string>> = {
   list: `
     LPUSH|RPUSH|LPUSHX|RPUSHX K M ?M ?M; LPOP|RPOP K ?I; LLEN K; LRANGE|LTRIM K I I; LINDEX K I
     LSET|LREM K I M; LINSERT K BEFORE|AFTER M M; RPOPLPUSH K K; LMOVE K K LEFT|RIGHT LEFT|RIGHT
+    LPUSH|RPUSH K X; LSET|LREM K I X; LINSERT K BEFORE|AFTER M|X M|X; LPOS K X ?RANK,I
     LPOS K M ?RANK,I ?COUNT,I ?MAXLEN,I`,
   set: `
     SADD|SADD|SREM|SMISMEMBER K M ?M ?M; SISMEMBER K M; SCARD|SMEMBERS K; SPOP|SRANDMEMBER K A; SMOVE K K M
@@ -116,7 +119,8 @@ export function firstRequests(rng: Rng): string[][] {
     ...fill('string', 'SET K V'),
     ...fill('hash', 'HSET K M V M V M V'),
     ...(rng.chance(0.5) ? [...fill('hash', 'HSET K FIELDS'), ...fill('set', 'SADD K MEMBERS')] : []),
-    ...fill('list', 'RPUSH K M M M M M'),
+    // A list is small, or about to outgrow its root, or in chunks, or long enough for a trim in the background.
+    ...fill('list', `RPUSH K${' M'.repeat(rng.pick([5, 5, 5, 5, 63, 127, 300, 1200]))}`),
     ...fill('set', 'SADD K M M M M'),
     ...fill('zset', 'ZADD K 1 M 2 M 2 M 9007199254740992 M'),
   ]

@@ -1,0 +1,142 @@
+/**
+ * The stored form of a Redis list. Its items have consecutive numbers, and the root holds the first number.
+ * So a push at either end renumbers nothing, and any index takes one lookup.
+ *
+ * A small list has its items in the body of the root. A large one has them in *chunks*: parts that each cover
+ * a fixed range of numbers. The first byte of a chunk says at which number of that range its items begin.
+ * Only the root says which items exist, because a pop does not rewrite its chunk.
+ *
+ * Items are encoded as RESP bulk strings, so that a reply copies many of them at once. An item that is too
+ * large for a chunk is a part of its own, and the chunk has only its negated length, as in `$-9000\r\n`.
+ */
+import { MEMBERS, numberText, type Root } from './collections.ts'
+
+/** The counters of a list's root. */
+export interface ListShape {
+  readonly size: number
+  /** The number of the first item. */
+  readonly first: number
+  /** How many numbers each chunk covers, or 0 if the items are in the body. */
+  readonly chunkItems: number
+}
+
+/** Encoded items with consecutive numbers. */
+export interface ItemRun {
+  readonly bytes: Uint8Array
+  /** The offset of the first item. */
+  readonly at: number
+  /** The number of the first item. */
+  readonly first: number
+}
+
+const [DOLLAR, MINUS, ZERO, CR, LF] = [36, 45, 48, 13, 10]
+const CHUNK = 'c'
+const NO_BYTES = new Uint8Array(0)
+
+export const shapeOf = ({ counts }: Root): ListShape => ({
+  size: counts[0] ?? 0,
+  first: counts[1] ?? 0,
+  chunkItems: counts[2] ?? 0,
+})
+
+/** Returns the end of the key of the chunk whose range begins at `start`. */
+export const chunkSuffix = (start: number): string => CHUNK + numberText(start)
+
+/** Returns the end of the key of a large item. Notes about any item use that key, too. */
+export const itemSuffix = (number: number): string => MEMBERS.list + numberText(number)
+
+export const runOfChunk = (bytes: Uint8Array, start: number): ItemRun => ({
+  bytes,
+  at: 1,
+  first: start + (bytes[0] ?? 0),
+})
+
+/** Whether the item at this offset is a part of its own. */
+export const isLargeAt = (bytes: Uint8Array, at: number): boolean => bytes[at + 1] === MINUS
+
+/** Returns the offset that follows the item at `at`. */
+export function endOfItem(bytes: Uint8Array, at: number): number {
+  const isLarge = isLargeAt(bytes, at)
+  let i = isLarge ? at + 2 : at + 1
+  let length = 0
+  for (let digit = bytes[i] ?? CR; digit !== CR; digit = bytes[++i] ?? CR) length = length * 10 + digit - ZERO
+  return isLarge ? i + 2 : i + length + 4
+}
+
+/** Returns the offset of an item, or of the end of the run if `number` follows its last item. */
+export function offsetOf({ bytes, at, first }: ItemRun, number: number): number {
+  let offset = at
+  for (let left = number - first; left > 0; left--) offset = endOfItem(bytes, offset)
+  return offset
+}
+
+/** Returns the item that is encoded from `at` to `end`. It shares the memory of `bytes`. */
+export const itemBetween = (bytes: Uint8Array, at: number, end: number): Uint8Array =>
+  bytes.subarray(bytes.indexOf(LF, at) + 1, end - 2)
+
+const digitsOf = (length: number): number => (length < 10 ? 1 : String(length).length)
+
+/** Returns the size of encoded items, of which those with more than `inlineMax` bytes are left out. */
+export function encodedBytes(items: readonly Uint8Array[], inlineMax: number): number {
+  let bytes = 0
+  for (const { length } of items) bytes += digitsOf(length) + (length > inlineMax ? 4 : 5 + length)
+  return bytes
+}
+
+/** Encodes items into `to`, which must have room for them (`encodedBytes`). @returns the next offset. */
+export function encodeItems(
+  items: readonly Uint8Array[],
+  inlineMax: number,
+  to: Uint8Array,
+  offset: number,
+): number {
+  let at = offset
+  for (const item of items) {
+    const isLarge = item.length > inlineMax
+    const digits = String(item.length)
+    to[at++] = DOLLAR
+    if (isLarge) to[at++] = MINUS
+    for (let i = 0; i < digits.length; i++) to[at++] = digits.charCodeAt(i)
+    to[at++] = CR
+    to[at++] = LF
+    if (isLarge) continue
+    to.set(item, at)
+    at += item.length
+    to[at++] = CR
+    to[at++] = LF
+  }
+  return at
+}
+
+/**
+ * Yields all items of a list in order.
+ *
+ * @param part - returns the part whose key is `partsOf(key, born)` and then `suffix`.
+ * @throws if a part is missing.
+ */
+export function* listItems(
+  root: Root,
+  part: (suffix: string) => Uint8Array | null,
+): Generator<Uint8Array, void> {
+  const { size, first, chunkItems } = shapeOf(root)
+  const end = first + size
+  for (let number = first; number < end; ) {
+    const start = chunkItems === 0 ? first : number - (number % chunkItems)
+    const run =
+      chunkItems === 0
+        ? { bytes: root.body ?? NO_BYTES, at: 0, first }
+        : runOfChunk(present(part(chunkSuffix(start))), start)
+    const stop = chunkItems === 0 ? end : Math.min(end, start + chunkItems)
+    for (let at = offsetOf(run, number); number < stop; number++) {
+      const next = endOfItem(run.bytes, at)
+      yield isLargeAt(run.bytes, at) ? present(part(itemSuffix(number))) : itemBetween(run.bytes, at, next)
+      at = next
+    }
+  }
+}
+
+/** Returns a part that the root of its list refers to. @throws if it is missing. */
+export function present(part: Uint8Array | null): Uint8Array {
+  if (part === null) throw new Error('a part of a list is missing')
+  return part
+}

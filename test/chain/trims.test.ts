@@ -1,0 +1,85 @@
+/** The background steps that finish a large trim, and what can happen between them. */
+import { expect, test } from 'vitest'
+import { RESERVED, TRIMS } from '../../protocol/collections.ts'
+import { asChainId, asKey } from '../../protocol/ids.ts'
+import { checkParts } from '../../sim/rules/parts.ts'
+import { RedisHead } from '../support/redis-head.ts'
+
+const limits = { backgroundItemsMax: 100 }
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
+
+/** Returns a head whose list `k` had 1,500 items. A committed trim has left the first one. */
+function afterTrim(...more: readonly string[][]): RedisHead {
+  const head = new RedisHead(limits)
+  head.send(['RPUSH', 'k', ...numbers(1500)], ...more)
+  head.send(['LTRIM', 'k', '0', '0'])
+  head.commit()
+  expect(head.keysIn(TRIMS)).toHaveLength(1)
+  return head
+}
+
+function expectFinished(head: RedisHead, key: string, items: readonly string[]): void {
+  head.finishBackgroundWork()
+  expect(head.send(['LRANGE', key, '0', '-1'])).toEqual([items])
+  expect(head.keysIn(TRIMS)).toEqual([])
+  checkParts(head.store, 'the head')
+}
+
+test('TrimUnseen: a step spares the parts that an uncommitted push uses again', () => {
+  const head = afterTrim()
+  head.send(['RPUSH', 'k', ...numbers(200)])
+  const last = head.replica.log.last
+  head.run({ type: 'tick' })
+  expect(head.replica.log.last).toBe(last + 1)
+  expectFinished(head, 'k', ['0', ...numbers(200)])
+})
+
+test('TrimUnseen: the steps are small, and leave the version of the key alone', () => {
+  const head = afterTrim()
+  const [before, from] = [head.store.get(asKey('k')), head.entries.length]
+  head.finishBackgroundWork()
+  expect(head.store.get(asKey('k'))).toEqual(before)
+  expect(Math.max(...head.entries.slice(from).map(({ writes }) => writes.length))).toBeLessThan(200)
+  expect(head.keysIn(RESERVED)).toHaveLength(1)
+})
+
+test('a head that knows only the store finishes the trim', () => {
+  const [old, head] = [afterTrim(), new RedisHead(limits)]
+  old.run({ type: 'tick' })
+  old.commit()
+  for (const { key, value } of old.store.scan({ prefix: asKey(''), after: null, limit: 100 }))
+    head.seed(key, 0, value)
+  expectFinished(head, 'k', ['0'])
+})
+
+test('a second trim and a rename leave no part behind', () => {
+  const head = afterTrim()
+  head.send(['LPUSH', 'k', ...numbers(1500)], ['LTRIM', 'k', '-2', '-1'])
+  head.send(['COPY', 'k', 'copy'], ['RENAME', 'k', 'renamed'], ['RPUSH', 'k', 'new'])
+  expectFinished(head, 'renamed', ['0', '0'])
+  expect(head.keysIn(RESERVED)).toEqual([])
+})
+
+test('a trimmed list that expires leaves nothing behind', () => {
+  const head = afterTrim(['PEXPIRE', 'k', '10'])
+  head.setClock(2000)
+  expectFinished(head, 'k', [])
+  expect(head.keysIn(RESERVED)).toEqual([])
+})
+
+test('the trim moves with its slot, and only the owner works on it', () => {
+  const [source, target] = [afterTrim(), new RedisHead(limits, 'c1')]
+  const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, 16_383]] } as const
+  source.configure({ moving })
+  target.configure({ moving, slots: [] })
+  for (let i = 0; i < 4; i++) {
+    source.hear(target)
+    target.hear(source)
+  }
+  const copied = target.keysIn(RESERVED)
+  target.tick()
+  expect(target.keysIn(RESERVED)).toEqual(copied)
+  expect(target.keysIn(TRIMS)).toHaveLength(1)
+  target.configure({})
+  expectFinished(target, 'k', ['0'])
+})
