@@ -208,25 +208,8 @@ export class Collection {
     }
   }
 
-  /**
-   * Yields the parts from a position on, page by page. The first page has `wanted` parts, and later ones
-   * grow.
-   */
-  *#pages(position: number, wanted: number): Generator<readonly StoredItem[], void> {
-    const prefix = this.#keyOf(this.#member, '')
-    let after = position === 0 ? null : asKey(prefix + positionText(position))
-    // A scan begins after a key, and the member with the empty name may have exactly that key.
-    if (after !== null && position === positionOf('')) {
-      const first = this.#space.item(after)
-      if (first !== null) yield [{ key: after, ...first }]
-    }
-    for (let [left, limit] = [this.size, wanted]; left > 0; limit *= 4) {
-      const page = this.#space.itemsFrom(prefix, after, Math.min(limit, left, PAGE))
-      after = page.at(-1)?.key ?? null
-      if (after === null) return
-      left -= page.length
-      yield page
-    }
+  #pages(position: number, wanted: number): Iterable<readonly StoredItem[]> {
+    return memberPages(this.#space, this.#keyOf(this.#member, ''), { position, wanted, most: this.size })
   }
 
   /**
@@ -334,7 +317,7 @@ export class Collection {
   }
 
   #keyOfMember(name: string): Key {
-    return this.#keyOf(this.#member, positionText(positionOf(name)) + name)
+    return this.#keyOf(this.#member, idOf(name))
   }
 
   #keyOf(kind: string, id: string): Key {
@@ -364,6 +347,33 @@ export const openCollection = (space: Space, key: Key, type: CollectionType): Co
     body: type === 'hash' || type === 'set' ? NO_VALUE : undefined,
   })
 
+/**
+ * Yields the parts of members from a position on, page by page. The first page has `wanted` parts, and later
+ * ones grow.
+ *
+ * @param prefix - what the keys of these parts have before the position.
+ * @param options.most - there are no more parts than this.
+ */
+export function* memberPages(
+  space: Space,
+  prefix: Key,
+  { position, wanted, most }: { readonly position: number; readonly wanted: number; readonly most: number },
+): Generator<readonly StoredItem[], void> {
+  let after = position === 0 ? null : asKey(prefix + positionText(position))
+  // A scan begins after a key, and the member with the empty name may have exactly that key.
+  if (after !== null && position === positionOf('')) {
+    const first = space.item(after)
+    if (first !== null) yield [{ key: after, ...first }]
+  }
+  for (let [left, limit] = [most, wanted]; left > 0; limit *= 4) {
+    const page = space.itemsFrom(prefix, after, Math.min(limit, left, PAGE))
+    after = page.at(-1)?.key ?? null
+    if (after === null) return
+    left -= page.length
+    yield page
+  }
+}
+
 /** Picks random items, which are distinct unless `repeats` is set. It may change `all`. */
 function drawFrom<Item>(all: Item[], count: number, random: () => number, repeats: boolean): Item[] {
   const drawn: Item[] = []
@@ -377,6 +387,9 @@ function drawFrom<Item>(all: Item[], count: number, random: () => number, repeat
   return drawn
 }
 
+/** Returns the end of the key of a member's part: its position and its name. */
+export const idOf = (name: string): string => positionText(positionOf(name)) + name
+
 const positionText = (position: number): string =>
   String.fromCharCode(position >>> 24, (position >>> 16) & 0xff, (position >>> 8) & 0xff, position & 0xff)
 
@@ -384,7 +397,7 @@ const positionText = (position: number): string =>
  * Returns a non-zero 32-bit hash. It is FNV-1a with an extra mixing step, because FNV-1a alone gives close
  * values for similar names.
  */
-function positionOf(name: string): number {
+export function positionOf(name: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
   return mixed(hash) || 1

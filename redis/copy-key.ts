@@ -2,29 +2,21 @@ import { rootOf } from '../protocol/collections.ts'
 import type { Key } from '../protocol/ids.ts'
 import { Collection } from './collection.ts'
 import { List, putList } from './list.ts'
+import { SortedSet, storeSorted } from './sorted/sorted-set.ts'
 import { refuseLargeCopy, type Space } from './space.ts'
 
 /** Copies a key's value and time to live to another key. Watchers are shown each member of the copy. */
 export function copyKey(space: Space, from: Key, to: Key): void {
   const source = space.item(from)
-  const original = source === null ? null : rootOf(source.value)
-  // A list is built again from its items, because a trim may have left parts that it no longer has.
-  if (source !== null && original?.type === 'list') {
-    refuseLargeCopy(original)
-    const list = new List(space, from, original)
-    putList(space, to, list.between(0, list.size))
+  if (source === null) return
+  const root = rootOf(source.value)
+  if (root?.type === 'list' || root?.type === 'zset') {
+    // These are built again from their members, because a trim may have left parts that they no longer have.
+    refuseLargeCopy(root)
+    if (root.type === 'zset') storeSorted(space, to, new SortedSet(space, from, root).byPosition())
+    else putList(space, to, new List(space, from, root).between(0, root.counts[0] ?? 0))
     return space.expire(to, { type: 'set', atWallMs: source.expiresAtWallMs })
   }
   space.copy(from, to)
-  const copy = space.item(to)
-  const root = copy === null ? null : rootOf(copy.value)
-  if (root?.body === undefined) return
-  switch (root.type) {
-    case 'hash':
-    case 'set':
-      return new Collection(space, to, root).noteAll()
-
-    case 'zset':
-      return
-  }
+  if (root?.isPacked) new Collection(space, to, { ...root, born: space.seq }).noteAll()
 }

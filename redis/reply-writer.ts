@@ -176,6 +176,13 @@ export class ReplyWriter {
     this.#length = at
   }
 
+  /** Writes a part of `bytes` as a bulk string. */
+  bulkOf(bytes: Uint8Array, start: number, end: number): void {
+    this.#head(DOLLAR, end - start)
+    this.rawOf(bytes, start, end)
+    this.#latin('\r\n')
+  }
+
   bulkOrNull(bytes: Uint8Array | null): void {
     if (bytes === null) this.null()
     else this.bulk(bytes)

@@ -4,11 +4,15 @@ import { type CollectionType, rootOf } from '../protocol/collections.ts'
 import type { Mutation } from '../protocol/commands.ts'
 import type { Key } from '../protocol/ids.ts'
 import { cleanList } from './list.ts'
+import { SortedSet } from './sorted/sorted-set.ts'
 import { Space } from './space.ts'
 import { type TrimCleaner, workOnTrim } from './trims.ts'
 
 /** The types whose trims leave jobs for the background. */
-const CLEANERS: Readonly<Partial<Record<CollectionType, TrimCleaner>>> = { list: cleanList }
+const CLEANERS: Readonly<Partial<Record<CollectionType, TrimCleaner>>> = {
+  list: cleanList,
+  zset: (space, key, root, job, budget) => new SortedSet(space, key, root).cleanUp(job, budget),
+}
 
 /** Returns the changes of one background step for a trimmed collection. The step has no time limit. */
 export function cleanTrimmed(keys: readonly Key[], state: ProgramState, budget: Budget): Mutation[] {

@@ -19,12 +19,12 @@ import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
 const PART_BYTES = partsOf(asKey(''), NO_SEQ).length + 1
 /**
  * For each collection type, the extra bytes in a member's storage key besides the prefix and the member's
- * name. They hold the hash of the name, the score, or the item's number in a list.
+ * name. They hold the hash of the name, or the item's number in a list.
  */
 const ID_BYTES: Readonly<Record<CollectionType, number>> = {
   hash: POSITION_BYTES,
   set: POSITION_BYTES,
-  zset: 8,
+  zset: POSITION_BYTES,
   list: 7,
 }
 

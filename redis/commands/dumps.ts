@@ -12,7 +12,8 @@ import { RdbError } from '../rdb/rdb-error.ts'
 import { FIELDS_EXPIRE, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
 import { ReplyError, ReplyTooLong, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import { scoreOf, setScore } from '../sorted-set.ts'
+import { SortedSet, scoreOf, storeSorted } from '../sorted/sorted-set.ts'
+import type { Scored } from '../sorted/tree-node.ts'
 import { NEVER, type Space } from '../space.ts'
 import { expiryAt } from './set-options.ts'
 
@@ -44,6 +45,7 @@ const dump: Run = (space, args, reply) => {
   space.spend((root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED))
   if (root === null) writer.string(found.value)
   else if (root.type === 'list') writeItems(new List(space, key, root), writer)
+  else if (root.type === 'zset') writeScored(new SortedSet(space, key, root), writer)
   else writeMembers(openCollection(space, key, root.type), writer)
   space.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
@@ -65,11 +67,20 @@ function writeMembers(collection: Collection, writer: DumpWriter): void {
   for (const { name, value } of collection.members()) {
     add(latin1(name))
     if (type === 'hash') add(value)
-    else if (type === 'zset') writer.score(scoreOf(value))
   }
 
   function add(bytes: Uint8Array): void {
     writer.string(bytes)
+    if (writer.length > READ_BYTES_MAX) throw new ReplyTooLong(READ_BYTES_MAX)
+  }
+}
+
+/** @throws {ReplyError} there are too many members for one reply. */
+function writeScored(zset: SortedSet, writer: DumpWriter): void {
+  writer.count(zset.size)
+  for (const { name, score } of zset.inOrder()) {
+    writer.string(latin1(name))
+    writer.score(score)
     if (writer.length > READ_BYTES_MAX) throw new ReplyTooLong(READ_BYTES_MAX)
   }
 }
@@ -130,14 +141,14 @@ function putValue(space: Space, key: Key, value: RdbValue | null): void {
   // Copy the data. It may point into the payload, which would then stay in memory.
   if (value.type === 'string') return space.put(key, new Uint8Array(value.value), NEVER)
   if (value.type === 'list') return putList(space, key, itemsIn(value.members))
+  if (value.type === 'zset') return putScored(space, key, value.members)
   space.delete(key)
   const collection = openCollection(space, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
     if (expiresAt !== undefined) throw new ReplyError(`ERR ${FIELDS_EXPIRE}`)
     if (collection.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
-    const size = collection.size
-    addMember(collection, textOf(name), bytes)
-    if (collection.size === size) throw new RdbError('a member is there twice')
+    const isNew = collection.set(textOf(name), value.type === 'set' ? NO_VALUE : new Uint8Array(bytes))
+    if (!isNew) throw new RdbError('a member is there twice')
   }
   if (collection.size === 0) throw new RdbError('a collection is empty')
   collection.close()
@@ -152,10 +163,18 @@ function itemsIn(members: Iterable<RdbMember>): Uint8Array[] {
   return items
 }
 
-function addMember(collection: Collection, name: string, value: Buffer): void {
-  const { type } = collection
-  if (type === 'zset') setScore(collection, name, scoreOf(value))
-  else collection.set(name, type === 'set' ? NO_VALUE : new Uint8Array(value))
+/** @throws {RdbError} the members are corrupt. */
+function putScored(space: Space, key: Key, members: Iterable<RdbMember>): void {
+  const scored = new Map<string, Scored>()
+  for (const [bytes, score] of members) {
+    if (scored.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
+    const name = textOf(bytes)
+    if (scored.has(name)) throw new RdbError('a member is there twice')
+    scored.set(name, { name, score: scoreOf(score) })
+    space.spend(1)
+  }
+  if (scored.size === 0) throw new RdbError('a collection is empty')
+  storeSorted(space, key, [...scored.values()])
 }
 
 const RESTORE = {

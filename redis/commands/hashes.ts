@@ -69,7 +69,7 @@ const listAll =
   }
 
 const LOOK: Look = {
-  type: 'hash',
+  open: (space, key) => collectionAt(space, key, 'hash'),
   option: 'WITHVALUES',
   show: (value, reply) => reply.bulk(value),
   bytes: (value) => value,

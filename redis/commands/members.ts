@@ -1,5 +1,6 @@
 /** Commands that hashes, sets and sorted sets have in common. */
 import type { CollectionType } from '../../protocol/collections.ts'
+import type { Key } from '../../protocol/ids.ts'
 import { type Collection, collectionAt } from '../collection.ts'
 import { keyAt, type Run } from '../command.ts'
 import { matchesGlob, patternAt } from '../glob.ts'
@@ -7,13 +8,21 @@ import { integer, toInt64 } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
+import type { ScannedMember } from '../sorted/sorted-set.ts'
+import type { Space } from '../space.ts'
+
+/** What scans and random picks need of a collection. */
+interface Members extends Pick<Collection, 'draw'> {
+  members(position: number, wanted: number): Iterable<ScannedMember>
+}
 
 /**
  * Describes how the commands of one collection type put a member's value into a reply. That value is a
  * field's value in a hash, and a score in a sorted set.
  */
 export interface Look {
-  readonly type: CollectionType
+  /** Opens the collection at a key, or returns null. @throws {ReplyError} the key holds another type. */
+  readonly open: (space: Space, key: Key) => Members | null
   /**
    * The option with which HRANDFIELD or ZRANDMEMBER also returns values, such as WITHVALUES. Absent for sets,
    * whose members have no values.
@@ -35,7 +44,7 @@ export function countAt(
   return Number(count)
 }
 
-/** Implements HLEN, LLEN, SCARD or ZCARD. */
+/** Implements HLEN, LLEN or SCARD. */
 export const size =
   (type: CollectionType): Run =>
   (space, args, reply) =>
@@ -47,12 +56,12 @@ export const has =
   (space, args, reply) =>
     reply.integer(collectionAt(space, keyAt(args, 1), type)?.get(args.text(2)) ? 1 : 0)
 
-/** Implements HDEL, SREM or ZREM. `drop` deletes one member, and returns whether it was there. */
+/** Implements HDEL or SREM. */
 export const remove =
-  (type: CollectionType, drop = (from: Collection, name: string) => from.delete(name)): Run =>
+  (type: CollectionType): Run =>
   (space, args, reply) => {
     const collection = collectionAt(space, keyAt(args, 1), type)
-    const count = collection === null ? 0 : args.texts(2).filter((name) => drop(collection, name)).length
+    const count = collection === null ? 0 : args.texts(2).filter((name) => collection.delete(name)).length
     if (count > 0) collection?.close()
     reply.integer(count)
   }
@@ -65,10 +74,10 @@ const REPEATED_MAX = 10_000
  * may be returned several times.
  */
 export const pick =
-  ({ type, option, show }: Look): Run =>
+  ({ open, option, show }: Look): Run =>
   (space, args, reply) => {
     const draw = (count: number, repeats = false) =>
-      collectionAt(space, keyAt(args, 1), type)?.draw(count, () => space.random(), repeats) ?? []
+      open(space, keyAt(args, 1))?.draw(count, () => space.random(), repeats) ?? []
     if (args.count === 2) return reply.textOrNull(draw(1)[0]?.name)
     if (option === undefined && args.count > 3) syntaxError()
     const count = integer(args, 2)
@@ -99,11 +108,11 @@ const SCANNED_BYTES = 1024 * 1024
  * next member.
  */
 export const scan =
-  ({ type, bytes }: Look): Run =>
+  ({ open, bytes }: Look): Run =>
   (space, args, reply) => {
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
-    const collection = collectionAt(space, keyAt(args, 1), type)
+    const collection = open(space, keyAt(args, 1))
     let [pattern, count]: [string | null, number] = [null, COUNT]
     // Redis reads the options only if the key exists.
     for (let i = 3; i < args.count && collection !== null; i += 2) {
@@ -116,7 +125,8 @@ export const scan =
     if (count < 1) syntaxError()
     const shown: (string | Uint8Array)[] = []
     let [next, seen, last, seenBytes] = [0, 0, 0, 0]
-    for (const { name, value, position } of collection?.members(Number(cursor) % 2 ** 32, count + 1) ?? []) {
+    const members = collection?.members(Number(cursor) % 2 ** 32, count + 1) ?? []
+    for (const { name, value, position, isStale } of members) {
       // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
       // so it could not point between two members with the same hash.
       if ((seen >= count || seenBytes >= SCANNED_BYTES) && position !== last) {
@@ -127,7 +137,7 @@ export const scan =
       seen++
       seenBytes += name.length + value.length
       space.spendOnEachByte((pattern?.length ?? 0) * name.length)
-      if (pattern !== null && !matchesGlob(pattern, name)) continue
+      if (isStale || (pattern !== null && !matchesGlob(pattern, name))) continue
       shown.push(name)
       if (bytes !== undefined) shown.push(bytes(value))
     }

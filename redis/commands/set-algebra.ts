@@ -1,21 +1,32 @@
 /** Unions, intersections and differences of sets and sorted sets. */
+import { rootOf } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
+import type { Member } from '../../protocol/packed-members.ts'
+import { collectionAt, NO_VALUE, openCollection } from '../collection.ts'
 import { ALL_KEYS, type Command, keyAt, keysFrom, type Run } from '../command.ts'
 import { integer, toScore } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import { type Scored, scoreOf } from '../sorted-set.ts'
+import { byScore, SortedSet, storeSorted } from '../sorted/sorted-set.ts'
+import type { Scored } from '../sorted/tree-node.ts'
 import type { Space } from '../space.ts'
 import { countAt } from './members.ts'
-import { showMembers, storeMembers } from './sorted-sets.ts'
+import { showMembers } from './sorted-sets.ts'
 
 type Operation = 'union' | 'inter' | 'diff'
 type Aggregate = (a: number, b: number) => number
 
+/** What the operations need of a set or a sorted set. */
+interface Operand {
+  readonly size: number
+  score(name: string): number | null
+  /** @param wanted - how many members the caller expects to take. Default: all. */
+  inOrder(wanted?: number): Iterable<Scored>
+}
+
 interface Source {
   /** Null if the key is absent, which counts as an empty set. */
-  readonly members: Collection | null
+  readonly members: Operand | null
   readonly weight: number
 }
 
@@ -24,9 +35,31 @@ const AGGREGATES: Readonly<Record<string, Aggregate>> = { SUM: sum, MIN: Math.mi
 /** Replaces NaN by 0. NaN results from adding opposite infinities, or from multiplying an infinity by 0. */
 const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
 
-/** A member of a plain set has the score 1. */
-const scoreIn = ({ members, weight }: Source, value: Uint8Array): number =>
-  orZero(weight * (members?.type === 'set' ? 1 : scoreOf(value)))
+const weighted = ({ weight }: Source, score: number): number => orZero(weight * score)
+
+/** Opens a plain set, whose members all have the score 1. @throws {ReplyError} the key holds another type. */
+function plainAt(space: Space, key: Key): Operand | null {
+  const set = collectionAt(space, key, 'set')
+  return (
+    set && {
+      size: set.size,
+      score: (name) => (set.get(name) === null ? null : 1),
+      inOrder: (wanted) => scoredOf(set.members(0, wanted)),
+    }
+  )
+}
+
+function* scoredOf(members: Iterable<Member>): Generator<Scored, void> {
+  for (const { name } of members) yield { name, score: 1 }
+}
+
+/** Opens a sorted or a plain set. @throws {ReplyError} the key holds another type. */
+function operandAt(space: Space, key: Key): Operand | null {
+  const found = space.item(key)
+  if (found === null) return null
+  const root = rootOf(found.value)
+  return root?.type === 'zset' ? new SortedSet(space, key, root) : plainAt(space, key)
+}
 
 /** A member's name and its score. */
 type Entry = readonly [string, number]
@@ -40,8 +73,8 @@ function combine(operation: Operation, sources: readonly Source[], aggregate = s
 function union(sources: readonly Source[], aggregate: Aggregate): Map<string, number> {
   const found = new Map<string, number>()
   for (const source of sources)
-    for (const { name, value } of source.members?.members() ?? []) {
-      const score = scoreIn(source, value)
+    for (const { name, score: own } of source.members?.inOrder() ?? []) {
+      const score = weighted(source, own)
       const other = found.get(name)
       found.set(name, other === undefined ? score : aggregate(other, score))
     }
@@ -56,11 +89,11 @@ function* intersection(
 ): Generator<Entry, void> {
   const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
   if (smallest === undefined) return
-  for (const { name, value } of smallest.members?.members(0, wanted) ?? []) {
-    let score = scoreIn(smallest, value)
+  for (const { name, score: own } of smallest.members?.inOrder(wanted) ?? []) {
+    let score = weighted(smallest, own)
     const isCommon = others.every((other) => {
-      const held = other.members?.get(name) ?? null
-      if (held !== null) score = aggregate(score, scoreIn(other, held))
+      const held = other.members?.score(name) ?? null
+      if (held !== null) score = aggregate(score, weighted(other, held))
       return held !== null
     })
     if (isCommon) yield [name, score]
@@ -85,9 +118,9 @@ function* difference([first, ...others]: readonly Source[]): Generator<Entry, vo
     others.filter((other) => sizeOf(other) <= sizeOf(first)),
     sum,
   )
-  for (const { name, value } of first.members?.members() ?? [])
-    if (!inSmaller.has(name) && larger.every(({ members }) => members?.get(name) === null))
-      yield [name, scoreIn(first, value)]
+  for (const { name, score: own } of first.members?.inOrder() ?? [])
+    if (!inSmaller.has(name) && larger.every(({ members }) => members?.score(name) === null))
+      yield [name, weighted(first, own)]
 }
 
 const sizeOf = ({ members }: Source): number => members?.size ?? 0
@@ -132,9 +165,7 @@ function optionsIn(args: Args, at: number, count: number, allowed: readonly Allo
 }
 
 const inOrderOf = (scores: ReadonlyMap<string, number>): Scored[] =>
-  Array.from(scores, ([name, score]) => ({ name, score })).sort((a, b) =>
-    a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1,
-  )
+  Array.from(scores, ([name, score]) => ({ name, score })).sort(byScore)
 
 /** The units of work that are counted for sorting and returning one member of the result. */
 const COST_OF_SORTED = 2
@@ -148,7 +179,7 @@ function sortedSources(
   { at, allowed }: { at: number; allowed: readonly Allowed[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
   const keys = keysCounted(args, at)
-  const found = keys.map((key) => collectionAt(space, key, 'zset', 'set'))
+  const found = keys.map((key) => operandAt(space, key))
   const options = optionsIn(args, at + 1 + keys.length, keys.length, allowed)
   return { sources: found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
 }
@@ -193,7 +224,7 @@ const sortedStore = (operation: Operation): Command => ({
   run: (space, args, reply) => {
     const allowed = operation === 'diff' ? [] : MIXED
     const { scores } = combineSorted(space, args, { operation, at: 2, allowed })
-    storeMembers(space, keyAt(args, 1), inOrderOf(scores))
+    storeSorted(space, keyAt(args, 1), inOrderOf(scores))
     reply.integer(scores.size)
   },
 })
@@ -204,7 +235,7 @@ const countSorted: Run = (space, args, reply) => {
 }
 
 const plainSources = (space: Space, keys: readonly Key[]): Source[] =>
-  keys.map((key) => ({ members: collectionAt(space, key, 'set'), weight: 1 }))
+  keys.map((key) => ({ members: plainAt(space, key), weight: 1 }))
 
 const combinePlain = (space: Space, operation: Operation, keys: readonly Key[]): Map<string, number> =>
   combine(operation, plainSources(space, keys))

@@ -13,7 +13,7 @@ import {
 import { syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'
-import { countAt, has, pick, remove, scan, size } from './members.ts'
+import { countAt, has, type Look, pick, remove, scan, size } from './members.ts'
 
 const SET = { group: 'set', keys: ONE_KEY } as const
 const READ = { ...SET, flags: ['readonly', 'fast'] } as const
@@ -71,6 +71,8 @@ const move: Run = (space, args, reply) => {
   reply.integer(isThere ? 1 : 0)
 }
 
+const LOOK: Look = { open: (space, key) => collectionAt(space, key, 'set') }
+
 export const SET_COMMANDS: readonly Command[] = [
   { ...READ_ALL, name: 'smembers', arity: 2, summary: 'Lists all members.', ...inSteps(listAll) },
   { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', run: add },
@@ -84,14 +86,14 @@ export const SET_COMMANDS: readonly Command[] = [
     name: 'srandmember',
     arity: -2,
     summary: 'Reads random members.',
-    run: pick({ type: 'set' }),
+    run: pick(LOOK),
   },
   {
     ...READ_ALL,
     name: 'sscan',
     arity: -3,
     summary: 'Lists some members at a time.',
-    run: scan({ type: 'set' }),
+    run: scan(LOOK),
   },
   {
     ...REMOVE,

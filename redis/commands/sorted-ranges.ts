@@ -1,13 +1,19 @@
 /** Commands on ranges of sorted sets. */
-import { collectionAt } from '../collection.ts'
-import { type Command, inSteps, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
 import { integer } from '../numbers.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
-import { membersIn, type Range, type RangeType, rangeAt, type Slice, within } from '../sorted-range.ts'
-import { removeMembers } from '../sorted-set.ts'
-import type { Space } from '../space.ts'
-import { showMembers, storeMembers } from './sorted-sets.ts'
+import {
+  membersIn,
+  type Range,
+  type RangeType,
+  rangeAt,
+  type Slice,
+  select,
+  WALKED_MAX,
+} from '../sorted/sorted-range.ts'
+import { sortedSetAt, storeSorted } from '../sorted/sorted-set.ts'
+import { showMembers, showRanks } from './sorted-sets.ts'
 
 const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
 
@@ -56,31 +62,36 @@ function queryIn(args: Args, form: Form): Query {
   return { range, isReverse, withScores, offset, count }
 }
 
-/** Finds the members that a request asks for. */
-function membersOf(space: Space, args: Args, form: Form) {
-  const query = queryIn(args, form)
-  const zset = collectionAt(space, keyAt(args, form.source), 'zset')
-  return { query, found: zset === null ? [] : membersIn(zset, query.range, query) }
-}
-
 const store: Run = (space, args, reply) => {
-  const { found } = membersOf(space, args, { source: 2 })
-  storeMembers(space, keyAt(args, 1), found)
+  const query = queryIn(args, { source: 2 })
+  const zset = sortedSetAt(space, keyAt(args, 2))
+  const found = zset === null ? [] : membersIn(zset, select(zset, query.range, query), query.isReverse)
+  storeSorted(space, keyAt(args, 1), found)
   reply.integer(found.length)
 }
 
-const reading = (name: string, form: Omit<Form, 'source'> = {}): Command => ({
-  ...SORTED,
-  name,
-  arity: -4,
-  flags: ['readonly'],
-  summary: 'Reads a range of members.',
-  run: (space, args, reply) => {
-    const { query, found } = membersOf(space, args, { ...form, source: 1 })
-    if (query.withScores) space.spend(found.length) // formatting a score takes about as long as finding it
-    showMembers(found, reply, query)
-  },
-})
+/** The units of work for printing a score. */
+const COST_OF_SCORE = 0.6
+
+function reading(name: string, implied: Omit<Form, 'source'> = {}): Command {
+  const form: Form = { source: 1, ...implied }
+  return {
+    ...SORTED,
+    name,
+    arity: -4,
+    flags: ['readonly'],
+    summary: 'Reads a range of members.',
+    run: (space, args, reply) => {
+      const query = queryIn(args, form)
+      const zset = sortedSetAt(space, keyAt(args, 1))
+      if (zset === null) return reply.array(0)
+      const selection = select(zset, query.range, query)
+      if (query.withScores) space.spend((selection.to - selection.from) * COST_OF_SCORE)
+      if (selection.admits === undefined) showRanks(zset, selection, reply, query)
+      else showMembers(membersIn(zset, selection, query.isReverse), reply, query)
+    },
+  }
+}
 
 const counting = (name: string, type: RangeType): Command => ({
   ...SORTED,
@@ -88,16 +99,14 @@ const counting = (name: string, type: RangeType): Command => ({
   arity: 4,
   flags: ['readonly', 'fast'],
   summary: 'Counts the members in a range.',
-  ...inSteps(function* (space, args, reply) {
+  run: (space, args, reply) => {
     const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset = collectionAt(space, keyAt(args, 1), 'zset')
-    let members = 0
-    for (const _ of zset === null ? [] : within(zset, range)) {
-      members++
-      yield
-    }
-    reply.integer(members)
-  }),
+    const zset = sortedSetAt(space, keyAt(args, 1))
+    if (zset === null) return reply.integer(0)
+    const selection = select(zset, range)
+    const isChecked = selection.admits !== undefined && zset.size <= WALKED_MAX
+    reply.integer(isChecked ? membersIn(zset, selection).length : selection.to - selection.from)
+  },
 })
 
 const removing = (name: string, type: RangeType): Command => ({
@@ -108,11 +117,14 @@ const removing = (name: string, type: RangeType): Command => ({
   summary: 'Deletes a range of members.',
   run: (space, args, reply) => {
     const range = rangeAt(args, type, { min: 2, max: 3 })
-    const zset = collectionAt(space, keyAt(args, 1), 'zset')
+    const zset = sortedSetAt(space, keyAt(args, 1))
     if (zset === null) return reply.integer(0)
-    const found = membersIn(zset, range)
-    removeMembers(zset, found)
-    reply.integer(found.length)
+    const selection = select(zset, range)
+    const ranked = selection.to - selection.from
+    const admitted = selection.admits === undefined ? null : membersIn(zset, selection)
+    if (admitted === null || admitted.length === ranked) zset.removeRanks(selection)
+    else if (admitted.filter(({ name }) => zset.delete(name)).length > 0) zset.close()
+    reply.integer(admitted?.length ?? ranked)
   },
 })
 

@@ -1,23 +1,13 @@
 /** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
-import type { Key } from '../../protocol/ids.ts'
-import { type Collection, collectionAt, openCollection } from '../collection.ts'
-import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps } from '../command.ts'
+import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { latin1, printNumber, toScore } from '../numbers.ts'
 import { NOT_FLOAT, ReplyError, syntaxError } from '../reply-error.ts'
 import type { ReplyWriter } from '../reply-writer.ts'
 import type { Args } from '../request-reader.ts'
-import { membersIn } from '../sorted-range.ts'
-import {
-  inOrder,
-  removeMembers,
-  removeScored,
-  type Scored,
-  scoreAt,
-  scoreOf,
-  setScore,
-} from '../sorted-set.ts'
+import { newSortedSet, type Ranks, type SortedSet, scoreOf, sortedSetAt } from '../sorted/sorted-set.ts'
+import type { Scored } from '../sorted/tree-node.ts'
 import type { Space } from '../space.ts'
-import { countAt, type Look, pick, remove, scan, size } from './members.ts'
+import { countAt, type Look, pick, scan } from './members.ts'
 
 const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const
 const READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
@@ -25,8 +15,7 @@ const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
-const stored = (space: Space, args: Args): Collection | null => collectionAt(space, keyAt(args, 1), 'zset')
-const opened = (space: Space, args: Args): Collection => openCollection(space, keyAt(args, 1), 'zset')
+const stored = (space: Space, args: Args): SortedSet | null => sortedSetAt(space, keyAt(args, 1))
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
 type Option = (typeof OPTIONS)[number]
@@ -77,14 +66,14 @@ const add =
   (...given: readonly Option[]): Run =>
   (space, args, reply) => {
     const { options, pairs } = additionIn(args, given)
-    const zset = opened(space, args)
+    const zset = stored(space, args) ?? newSortedSet(space, keyAt(args, 1))
     let [added, changed] = [0, 0]
     let last: number | null = null
     for (const { name, score } of pairs) {
-      const old = scoreAt(zset, name)
+      const old = zset.score(name)
       last = scoreAfter(old, score, options)
       if (last === null || last === old) continue
-      setScore(zset, name, last)
+      zset.set(name, last, old)
       if (old === null) added++
       else changed++
     }
@@ -100,20 +89,26 @@ const showScore = (score: number | null, reply: ReplyWriter): void =>
 const getScores: Run = (space, args, reply) => {
   const zset = stored(space, args)
   reply.array(args.count - 2)
-  for (const name of args.texts(2)) showScore(scoreAt(zset, name), reply)
+  for (const name of args.texts(2)) showScore(zset?.score(name) ?? null, reply)
 }
 
-const rank = (isReverse: boolean): Steps =>
-  function* (space, args, reply) {
+const remove: Run = (space, args, reply) => {
+  const zset = stored(space, args)
+  const count = zset === null ? 0 : args.texts(2).filter((name) => zset.delete(name)).length
+  if (count > 0) zset?.close()
+  reply.integer(count)
+}
+
+const size: Run = (space, args, reply) => reply.integer(stored(space, args)?.size ?? 0)
+
+const rank =
+  (isReverse: boolean): Run =>
+  (space, args, reply) => {
     const zset = stored(space, args)
     const name = args.text(2)
-    if (zset === null || zset.get(name) === null) return reply.null()
-    let before = 0
-    for (const member of inOrder(zset)) {
-      if (member.name === name) break
-      before++
-      yield
-    }
+    const score = zset?.score(name) ?? null
+    if (zset === null || score === null) return reply.null()
+    const before = zset.countBelow(score, name)
     reply.integer(isReverse ? zset.size - 1 - before : before)
   }
 
@@ -125,20 +120,12 @@ const pop =
     const hasCount = args.count === 3
     const count = hasCount ? countAt(args, 2) : 1
     const zset = stored(space, args)
-    const all = { type: 'rank', first: 0, last: count - 1 } as const
-    const popped = zset === null || count === 0 ? [] : membersIn(zset, all, { isReverse, offset: 0, count })
-    if (zset !== null) removeMembers(zset, popped)
-    showMembers(popped, reply, { withScores: true }, hasCount && reply.protocol === 3)
+    if (zset === null) return reply.array(0)
+    const from = isReverse ? Math.max(0, zset.size - count) : 0
+    const ranks = { from, to: Math.min(zset.size, from + count) }
+    showRanks(zset, ranks, reply, { withScores: true, isReverse }, hasCount && reply.protocol === 3)
+    zset.removeRanks(ranks, isReverse)
   }
-
-/** Stores the members as a sorted set, replacing the key's current value. */
-export function storeMembers(space: Space, key: Key, members: readonly Scored[]): void {
-  space.delete(key)
-  if (members.length === 0) return
-  const zset = openCollection(space, key, 'zset')
-  for (const { name, score } of members) setScore(zset, name, score)
-  zset.close()
-}
 
 /** Writes members, each with its score if wanted. @param isNested - each pair is an array of its own. */
 export function showMembers(
@@ -155,8 +142,27 @@ export function showMembers(
   }
 }
 
+/** Writes a range of ranks as `showMembers` would. It copies the names straight from the leaves. */
+export function showRanks(
+  zset: SortedSet,
+  ranks: Ranks,
+  reply: ReplyWriter,
+  { withScores, isReverse }: { readonly withScores: boolean; readonly isReverse: boolean },
+  isNested = reply.protocol === 3,
+): void {
+  reply.array((ranks.to - ranks.from) * (withScores && !isNested ? 2 : 1))
+  zset.visit(ranks, isReverse, (leaf, first, end) => {
+    for (let i = first; i < end; i++) {
+      const index = isReverse ? first + end - 1 - i : i
+      if (withScores && isNested) reply.array(2)
+      reply.bulkOf(leaf.bytes, leaf.nameStart(index), leaf.nameEnd(index))
+      if (withScores) reply.double(leaf.score(index))
+    }
+  })
+}
+
 const LOOK: Look = {
-  type: 'zset',
+  open: sortedSetAt,
   option: 'WITHSCORES',
   show: (value, reply) => reply.double(scoreOf(value)),
   bytes: (value) => latin1(printNumber(scoreOf(value))),
@@ -165,18 +171,18 @@ const LOOK: Look = {
 export const SORTED_SET_COMMANDS: readonly Command[] = [
   { ...ADD, name: 'zadd', arity: -4, summary: 'Gives members a score.', run: add() },
   { ...ADD, name: 'zincrby', arity: 4, summary: 'Adds to the score of a member.', run: add('INCR') },
-  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', run: remove('zset', removeScored) },
-  { ...READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size('zset') },
+  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', run: remove },
+  { ...READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size },
   {
     ...READ,
     name: 'zscore',
     arity: 3,
     summary: 'Reads the score of a member.',
-    run: (space, args, reply) => showScore(scoreAt(stored(space, args), args.text(2)), reply),
+    run: (space, args, reply) => showScore(stored(space, args)?.score(args.text(2)) ?? null, reply),
   },
   { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
-  { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', ...inSteps(rank(false)) },
-  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members behind one.', ...inSteps(rank(true)) },
+  { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', run: rank(false) },
+  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members behind one.', run: rank(true) },
   {
     ...REMOVE,
     name: 'zpopmin',

@@ -13,30 +13,27 @@ async function open(port: number): Promise<RedisWire> {
   return wire
 }
 
-test('pipelines of ZREVRANK in a set of 100,000', { timeout: STORY_TIMEOUT_MS }, () =>
+test('pipelines of ZINTERCARD in a set of 100,000', { timeout: STORY_TIMEOUT_MS }, () =>
   withCluster(CLUSTER, async ({ cluster }) => {
     const port = cluster.redisPort(await memberAt(cluster, 'head'))
     const other = await open(port)
     for (let from = 0; from < MEMBERS; from += 1000)
       await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
     const before = await cluster.chain()
-    // Each request asks for the rank of a different element, because the server would share the work of equal
-    // requests.
-    let nextRank = 0
     for (const [connections, count] of [
-      [1, 50],
-      [40, 1],
+      [1, 400],
+      [40, 10],
     ] as const) {
       const wires = await Promise.all(numbers(connections).map(() => open(port)))
       let [begun, answered] = [0, 0]
       const all = wires.map(async (wire) => {
-        const ranks = numbers(count).map(() => nextRank++)
-        const requests = ranks.map((rank) => ['ZREVRANK', 'z', `m${MEMBERS - 1 - rank}`])
+        const limits = numbers(count).map((i) => MEMBERS / 2 + i)
+        const requests = limits.map((limit) => ['ZINTERCARD', '1', 'z', 'LIMIT', `${limit}`])
         wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
         await wire.reply()
         begun++
-        for (const rank of ranks) {
-          expect(await wire.reply()).toBe(`:${rank}\r\n`)
+        for (const limit of limits) {
+          expect(await wire.reply()).toBe(`:${limit}\r\n`)
           answered++
         }
       })

@@ -39,7 +39,6 @@ beforeAll(async () => {
   await wire.ask('RPUSH', 'list', ...numbers(200))
   await wire.ask('RPUSH', 'list', ...members.map((each) => each.padEnd(200)))
   await wire.ask('HSET', 'hash', ...pairs)
-  await wire.ask('ZADD', 'zset', ...pairs)
   const { scan, get } = MemoryStore.prototype
   MemoryStore.prototype.get = function (key) {
     nowMs += msPerItem
@@ -95,8 +94,6 @@ test.each([
   ['HKEYS', 'hash'],
   ['SMEMBERS', 'set'],
   ['LRANGE', 'list', '1', '-2'],
-  ['ZREVRANK', 'zset', `${MEMBERS - 3}`],
-  ['ZCOUNT', 'zset', '(0', '+inf'],
 ])('%s gives the same answer in several pieces', async (...request) => {
   const whole = await wire.ask(...request)
   expect([whole[0], pieces]).toEqual([expect.stringMatching(/[*:]/), 1])
@@ -107,19 +104,28 @@ test.each([
 })
 
 test('pipelines of two clients get their answers in order', async () => {
+  const requests = [
+    ['HKEYS', 'hash'],
+    ['SMEMBERS', 'set'],
+    ['SCARD', 'set'],
+  ]
+  const replies: string[] = []
+  for (const request of requests) replies.push(await wire.ask(...request))
   msPerItem = 0.05
-  const requests = [1, 2].map((i) => encodeRequest(['ZREVRANK', 'zset', `${MEMBERS - i}`]))
-  for (const each of [wire, other]) each.send(Buffer.concat([...requests, encodeRequest(['ZCARD', 'zset'])]))
+  for (const each of [wire, other]) each.send(Buffer.concat(requests.map(encodeRequest)))
   for (const each of [wire, other])
-    for (const reply of [0, 1, MEMBERS]) expect(await each.reply()).toBe(`:${reply}\r\n`)
+    for (const reply of replies) expect((await each.reply()) === reply).toBe(true)
 })
 
 test('a read begins again if a member that it has passed is deleted', async () => {
-  msPerItem = 0.05
-  afterPiece = () => pieces === 1 && writeNow('ZREM', 'zset', '0')
-  expect(await wire.ask('ZRANK', 'zset', `${MEMBERS - 1}`)).toBe(`:${MEMBERS - 2}\r\n`)
-  await wire.ask('ZADD', 'zset', '0', '0')
-  expect(await wire.ask('ZRANK', 'zset', `${MEMBERS - 1}`)).toBe(`:${MEMBERS - 1}\r\n`)
+  const whole = await wire.ask('SMEMBERS', 'set')
+  const [, , first = ''] = whole.split('\r\n')
+  ;[msPerItem, pieces] = [0.05, 0]
+  afterPiece = () => pieces === 1 && writeNow('SREM', 'set', first)
+  const rest = await wire.ask('SMEMBERS', 'set')
+  expect([rest.split('\r\n')[0], rest.includes(`\n${first}\r`)]).toEqual([`*${MEMBERS - 1}`, false])
+  await wire.ask('SADD', 'set', first)
+  expect((await wire.ask('SMEMBERS', 'set')) === whole).toBe(true)
 })
 
 test('a read is refused after a few tries if its collection changes all the time', async () => {

@@ -70,7 +70,7 @@ test('an intersection counts its lookups in all sets', async () => {
 })
 
 test.each([
-  ['ZCOUNT', '{k}zset', '-inf', '+inf'],
+  ['ZRANGE', '{k}zset', '0', '-1'],
   ['BITCOUNT', '{k}value'],
   ['HKEYS', '{k}hash'],
   ['SSCAN', '{k}name', '0', 'MATCH', 'x'.repeat(100)],
@@ -80,7 +80,7 @@ test.each([
 
 test('a script cannot go on after it has read too much, and leaves no trace', async () => {
   const source = `redis.call('SET', KEYS[1], 'trace')
-    for i = 1, 1e6 do redis.pcall('ZCOUNT', KEYS[2], '-inf', '+inf') end`
+    for i = 1, 1e6 do redis.pcall('ZINTERCARD', 1, KEYS[2]) end`
   expect(await ask('EVAL', source, '2', '{k}trace', '{k}zset')).toMatch(/too much at once|was stopped/)
   expect(await ask('EXISTS', '{k}trace')).toBe(':0\r\n')
 })

@@ -15,6 +15,7 @@ import {
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 import { type Answered, DIFFERENCES, NOT_GENERATED } from './differences.ts'
 import { firstRequests, GENERATED, KEYS, randomRequest } from './forms.ts'
+import { largeSortedSetRequests } from './large-sorted-sets.ts'
 import { asScript, randomScript } from './scripts.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 100)
@@ -133,6 +134,17 @@ test(`${ROUNDS} rounds of generated requests`, { timeout: 60_000 + 1000 * ROUNDS
   for (const wire of wires) wire.close()
   expect(unknown.join('\n')).toBe('')
   expect(known).toBeLessThanOrEqual(5 + ROUNDS / 3)
+})
+
+test('generated requests on large sorted sets', { timeout: 60_000 + 1000 * ROUNDS }, async () => {
+  const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS / 25; seed++)
+    for (const request of [['FLUSHALL'], ...largeSortedSetRequests(new Rng(seed))]) {
+      const [ours = '', theirs = ''] = await Promise.all(wires.map((wire) => wire.ask(...request)))
+      const shown = [request.join(' '), ours, theirs].map((text) => JSON.stringify(text.slice(0, 200)))
+      expect(areSame({ request, ours, theirs }), `seed ${seed}: ${shown}`).toBe(true)
+    }
+  for (const wire of wires) wire.close()
 })
 
 test('each command is generated, or has a reason why not', () => {

@@ -1,0 +1,208 @@
+/** Sorted sets at a head: large trims and their background work, what watchers are shown, and the limits. */
+import { expect, test } from 'vitest'
+import { shownWrites } from '../../chain/changefeed/shown-writes.ts'
+import { partIn, partsOf, RESERVED, rootOf } from '../../protocol/collections.ts'
+import type { WriteResult } from '../../protocol/commands.ts'
+import { asKey } from '../../protocol/ids.ts'
+import { programAnswerOf } from '../../protocol/programs.ts'
+import { textOf } from '../../redis/numbers.ts'
+import { Program } from '../../redis/program.ts'
+import { commandOf } from '../../redis/registry.ts'
+import { Args } from '../../redis/request-reader.ts'
+import { byScore, storedMembers } from '../../redis/sorted/sorted-set.ts'
+import { Rng } from '../../sim/kernel/rng.ts'
+import { LoneHead } from '../support/lone-head.ts'
+import { host, runProgram } from '../support/program-host.ts'
+
+const ROUNDS = Number(process.env['ROUNDS'] ?? 2)
+const ASKER = { protocol: 2, principal: null, listener: { host, proxies: false } } as const
+
+type Request = readonly (string | number)[]
+
+class Head extends LoneHead {
+  /** The members of the key `z`, as a watcher knows them. */
+  readonly mirror = new Map<string, number>()
+
+  constructor(backgroundItemsMax = 1024) {
+    super({ programRunner: runProgram, limits: { backgroundItemsMax } })
+  }
+
+  /** Runs requests as one transaction. @returns the strings, numbers and errors in their replies. */
+  ask(...requests: readonly Request[]): string[] {
+    const all = requests.map((request) => Args.of(request.map(String)))
+    this.write(
+      new Program(
+        all.map((args) => ({ command: commandOf(args), args })),
+        ASKER,
+      ),
+    )
+    this.commit()
+    const answer = programAnswerOf(this.replies.pop() as WriteResult)
+    if (answer.type !== 'replies') return expect.unreachable(JSON.stringify(answer))
+    return answer.replies
+      .flatMap((reply) => textOf(reply).split('\r\n').slice(0, -1))
+      .filter((line) => !/^[*$]\d/.test(line))
+  }
+
+  /** Brings the mirror up to date. @returns what has been shown since the last call. */
+  watch(): string[] {
+    const shown = this.entries.splice(0).flatMap(({ writes }) => shownWrites(writes))
+    return shown.map(({ key, value }) => {
+      const part = partIn(key)
+      if (key === 'z' && value === null) this.mirror.clear()
+      if (part?.key === 'z' && value === null) this.mirror.delete(part.member)
+      else if (part?.key === 'z' && value !== null) this.mirror.set(part.member, Number(textOf(value)))
+      return `${value === null ? '-' : '+'}${part?.member ?? key}`
+    })
+  }
+
+  get parts(): number {
+    return this.store.scan({ prefix: RESERVED, after: null, limit: Infinity }).length
+  }
+
+  /** Lets all background work finish. */
+  settle(): void {
+    for (let before = -1; before !== this.replica.log.last; this.tick(2)) before = this.replica.log.last
+  }
+
+  /** Checks that the store has the nodes and score parts of `z`, and nothing else. */
+  expectNoLeak(): void {
+    const root = rootOf(this.store.get(asKey('z'))?.value ?? new Uint8Array())
+    if (root === null || root.isPacked) return expect(this.parts).toBe(0)
+    let nodes = 0
+    const members = storedMembers(root, (suffix) => {
+      nodes++
+      return this.store.get(asKey(partsOf(asKey('z'), root.born) + suffix))?.value ?? null
+    })
+    expect([...members].length + nodes).toBe(this.parts)
+  }
+}
+
+const pairs = (count: number, pair: (i: number) => Request): Request =>
+  Array.from({ length: count }, (_, i) => pair(i)).flat()
+const numbered = (count: number, first = 0): Request => pairs(count, (i) => [first + i, `m${first + i}`])
+
+function scanned(head: Head, between = () => {}): string[] {
+  const found: string[] = []
+  for (let cursor = '0'; ; between()) {
+    const [next = '0', ...page] = head.ask(['ZSCAN', 'z', cursor, 'COUNT', 100])
+    found.push(...page.filter((_, i) => i % 2 === 0))
+    if (next === '0') return found.sort()
+    cursor = next
+  }
+}
+
+test(`commands agree with a model while trims are unfinished, in ${ROUNDS} runs`, {
+  timeout: 20_000 * ROUNDS,
+}, () => {
+  for (let seed = 1; seed <= ROUNDS; seed++) {
+    const [rng, head, model] = [new Rng(seed), new Head(8), new Map<string, number>()]
+    const sorted = () => Array.from(model, ([name, score]) => ({ name, score })).sort(byScore)
+    const randomName = () => `m${rng.below(3000)}`
+    const scoreCount = rng.pick([1, 3, 1000])
+    const change = (): Request => {
+      const kind = rng.below(20)
+      if (kind === 0) {
+        model.clear()
+        return ['DEL', 'z']
+      }
+      if (kind < 10) {
+        const added = Array.from(
+          { length: rng.pick([1, 70, 2000]) },
+          () => [randomName(), rng.below(scoreCount)] as const,
+        )
+        for (const [name, score] of added) model.set(name, score)
+        return ['ZADD', 'z', ...added.flatMap(([name, score]) => [score, name])]
+      }
+      if (kind < 13) {
+        const names = Array.from({ length: rng.scale(1, 500) }, randomName)
+        for (const name of names) model.delete(name)
+        return ['ZREM', 'z', ...names]
+      }
+      const [from, kept] = [rng.pick([0, 2, 300]), rng.pick([0, 3, 300])]
+      for (const { name } of sorted().slice(from, Math.max(0, model.size - kept))) model.delete(name)
+      return ['ZREMRANGEBYRANK', 'z', from, -1 - kept]
+    }
+    for (let step = 0; step < 20; step++) {
+      head.ask(...Array.from({ length: rng.between(1, 3) }, change))
+      if (rng.chance(0.3)) head.tick()
+      const names = Array.from({ length: 30 }, randomName)
+      const all = sorted().flatMap(({ name, score }) => [name, score])
+      expect(head.ask(['ZRANGE', 'z', 0, -1, 'WITHSCORES']).join(), `seed ${seed}`).toBe(all.join())
+      expect(head.ask(['ZMSCORE', 'z', ...names])).toEqual(names.map((name) => `${model.get(name) ?? '$-1'}`))
+      expect(scanned(head).join()).toBe([...model.keys()].sort().join())
+    }
+    head.settle()
+    head.watch()
+    expect(head.mirror, `seed ${seed}`).toEqual(model)
+    head.expectNoLeak()
+  }
+})
+
+test('a large trim is a small entry, and keeps the members that are added again', () => {
+  const head = new Head()
+  for (let first = 0; first < 25_000; first += 5000) head.ask(['ZADD', 'z', ...numbered(5000, first)])
+  head.watch()
+  expect(head.ask(['ZREMRANGEBYSCORE', 'z', 5, '(24995'])).toEqual([':24990'])
+  expect(head.entries[0]?.writes.length).toBeLessThan(100)
+  expect(head.ask(['ZADD', 'z', 'XX', 1, 'm9000'], ['ZREM', 'z', 'm9000'], ['ZRANK', 'z', 'm9000'])).toEqual([
+    ':0',
+    ':0',
+    '$-1',
+  ])
+  expect(head.ask(['ZADD', 'z', 10_000, 'm10000'], ['ZINCRBY', 'z', 1, 'm20000'])).toEqual([':1', '1'])
+  head.ask(['PEXPIREAT', 'z', 9e12], ['COPY', 'z', 'copy'])
+  expect(head.ask(['ZCARD', 'copy'], ['PEXPIRETIME', 'copy'], ['DEL', 'copy'])).toEqual([
+    ':12',
+    `:${9e12}`,
+    ':1',
+  ])
+  head.settle()
+  head.watch()
+  expect([head.mirror.size, head.mirror.get('m10000'), head.mirror.get('m20000')]).toEqual([12, 10_000, 1])
+  head.expectNoLeak()
+})
+
+test('watchers are shown each changed member in order, and nothing for a split', () => {
+  const head = new Head()
+  head.ask(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...numbered(126, 10)])
+  expect(head.watch().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
+  expect(head.parts).toBe(0)
+  head.ask(['ZADD', 'z', 3, 'a', 4, 'c', 5, 'b'])
+  expect(head.watch()).toEqual(['+a', '+c', '+b'])
+  expect(head.parts).toBeGreaterThan(129)
+  head.ask(['ZPOPMAX', 'z', 2], ['ZPOPMIN', 'z', 2])
+  expect(head.watch()).toEqual(['-m135', '-m134', '-a', '-c'])
+})
+
+test('a scan returns each member once, while the set grows out of its root or shrinks into it', () => {
+  const head = new Head()
+  const lasting = Array.from({ length: 120 }, (_, i) => `m${i}`).sort()
+  const changes: Request[] = [
+    ['ZADD', 'z', ...numbered(2000, 120)],
+    ['ZREMRANGEBYRANK', 'z', 120, -1],
+  ]
+  head.ask(['ZADD', 'z', ...numbered(120)])
+  for (const change of changes) {
+    const found = scanned(head, () => void head.ask(change))
+    expect(found.filter((name) => lasting.includes(name))).toEqual(lasting)
+  }
+})
+
+test('names of the greatest length may have equal scores and differ only at their ends', () => {
+  const head = new Head()
+  const nameOf = (i: number) =>
+    String(i).padStart(4096 - partsOf(asKey('z'), head.replica.log.last).length - 5, '0')
+  expect(head.ask(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
+  expect(head.ask(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`], ['ZCARD', 'z'])).toEqual([
+    expect.stringContaining('too long'),
+    ':500',
+  ])
+  expect(head.ask(['ZRANK', 'z', nameOf(321)], ['ZLEXCOUNT', 'z', `(${nameOf(9)}`, '+'])).toEqual([
+    ':321',
+    ':490',
+  ])
+  expect(head.ask(['ZPOPMAX', 'z'])).toEqual([nameOf(499), '0'])
+  expect(head.ask(['ZREMRANGEBYLEX', 'z', '-', `[${nameOf(400)}`])).toEqual([':401'])
+  head.expectNoLeak()
+})
