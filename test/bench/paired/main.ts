@@ -9,11 +9,12 @@
 import { parseArgs } from 'node:util'
 import { mdTable } from '../../../compare/report/markdown.ts'
 import { medianOf, spreadOf, spreadText } from '../../../compare/statistics.ts'
+import { inSlices, ratiosOf } from '../slices.ts'
 import { type Figures, parseCount, parseSide, RunningSide, type Side } from './side.ts'
 import { WORKLOADS, type Workload } from './workloads.ts'
 
-/** The figures of one slice of each side, in the order of the sides. */
-type Round = readonly Figures[]
+/** The slices of one workload after one start: for each side, those of all rounds. */
+type Slices = readonly (readonly Figures[])[]
 
 interface Plan {
   readonly sides: readonly Side[]
@@ -39,7 +40,7 @@ const DEFAULTS = { workloads: 'writes,reads,mix,one-write,one-read', starts: '6'
 /** Servers under a CPU limit need longer slices, or the end of the last operations would weigh too much. */
 const SCALING_DEFAULTS = { workloads: 'limited-reads,limited-mix', starts: '1', rounds: '8', ms: '1000' }
 /** The time of the warm-up, for each replica. A side with fewer than three gets that of three. */
-const WARM_UP_MS = 1000
+const WARM_UP_MS = 1500
 
 function parsePlan(): Plan {
   const { values, positionals } = parseArgs({
@@ -73,24 +74,17 @@ function parsePlan(): Plan {
   }
 }
 
-/** Starts all sides once, and returns the rounds of each workload. */
-async function measureStart(plan: Plan): Promise<Map<string, Round[]>> {
-  const sides = plan.sides.map((side, index) => ({ index, side, running: new RunningSide(side) }))
-  const measured = new Map<string, Round[]>()
+/** Starts all sides once, and returns the slices of each workload. */
+async function measureStart(plan: Plan): Promise<Map<string, Slices>> {
+  const sides = plan.sides.map((side) => ({ side, running: new RunningSide(side) }))
+  const measured = new Map<string, Slices>()
   try {
     await Promise.all(sides.map(({ running }) => running.answer()))
     for (const [name, workload] of plan.workloads) {
       for (const { side, running } of sides)
         await running.run({ type: 'prepare', workload, ms: WARM_UP_MS * Math.max(3, side.replicas) })
-      const rounds: Round[] = []
-      while (rounds.length < plan.rounds) {
-        const round: Figures[] = []
-        // Every second round goes backwards, so that a drift of the machine favours no side.
-        for (const { index, running } of rounds.length % 2 === 0 ? sides : sides.toReversed())
-          round[index] = await running.run({ type: 'measure', workload, ms: plan.sliceMs })
-        rounds.push(round)
-      }
-      measured.set(name, rounds)
+      const order = { type: 'measure', workload, ms: plan.sliceMs } as const
+      measured.set(name, await inSlices(sides, plan.rounds, ({ running }) => running.run(order)))
     }
     return measured
   } finally {
@@ -99,15 +93,15 @@ async function measureStart(plan: Plan): Promise<Map<string, Round[]>> {
 }
 
 /** Returns a side's median of a figure and, after the first side, its ratio to that one. */
-function cell(starts: readonly (readonly Round[])[], figure: string, side: number): string {
-  const median = (rounds: readonly Round[], pick: (own: number, first: number) => number) =>
-    medianOf(
-      rounds
-        .map((round) => pick(round[side]?.[figure] ?? Number.NaN, round[0]?.[figure] ?? Number.NaN))
-        .filter(Number.isFinite),
-    )
-  const value = Number(median(starts.flat(), (own) => own).toPrecision(3)).toLocaleString('en')
-  const ratio = spreadOf(starts.map((rounds) => median(rounds, (own, first) => own / first)))
+function cell(starts: readonly Slices[], figure: string, side: number): string {
+  const valuesOf = (slices: Slices, index: number) =>
+    (slices[index] ?? []).map((figures) => figures[figure] ?? Number.NaN)
+  const median = (values: readonly number[]) => medianOf(values.filter(Number.isFinite))
+  const own = median(starts.flatMap((slices) => valuesOf(slices, side)))
+  const value = Number(own.toPrecision(3)).toLocaleString('en')
+  const ratio = spreadOf(
+    starts.map((slices) => median(ratiosOf(valuesOf(slices, side), valuesOf(slices, 0)))),
+  )
   return side === 0 || ratio === null ? value : `${value}: ${spreadText(ratio, (each) => each.toFixed(2))}`
 }
 
@@ -118,7 +112,7 @@ try {
   console.error(`${error instanceof Error ? error.message : error}\n\n${USAGE}`)
   process.exit(2)
 }
-const starts: Map<string, Round[]>[] = []
+const starts: Map<string, Slices>[] = []
 while (starts.length < plan.starts) {
   console.error(`start ${starts.length + 1} of ${plan.starts}`)
   starts.push(await measureStart(plan))

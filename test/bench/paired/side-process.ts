@@ -1,5 +1,5 @@
 /** Starts the cluster of one side with that build's own code, and puts load on it when it is told to. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,6 +7,7 @@ import type { Client } from '../../../client/index.ts'
 import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
 import { Latencies } from '../../../compare/load/latencies.ts'
 import { textOf } from '../../../compare/process-cpu.ts'
+import { cpuUsOf } from '../slices.ts'
 import type { Figures, Order, Side } from './side.ts'
 import type { Workload } from './workloads.ts'
 
@@ -23,11 +24,10 @@ const { startLocalCluster }: typeof import('../../../sim/local-cluster/local-clu
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-paired-'))
 let quota: CpuQuota | null = null
-// The cluster's processes are killed by an earlier listener of `exit`.
-process.on('exit', () => {
-  quota?.close()
-  rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
-})
+// Between these two listeners, that of `LocalProcess` kills the cluster. A control group cannot be removed
+// while a process in it is still dying.
+process.prependListener('exit', () => quota?.close())
+process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) process.on(event, () => process.exit())
 
 const cluster = await startLocalCluster({
@@ -124,11 +124,8 @@ function latencyFigures(kind: string, latencies: Latencies): Figures {
   return count === 0 ? {} : { [`${kind} median, us`]: p50Us, [`${kind} p99, us`]: p99Us }
 }
 
-/** Sums the CPU time of all threads of all servers. `schedstat` counts nanoseconds, and `stat` only 10 ms. */
 function serversCpuUs(): number {
-  return cluster.servers
-    .flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`).map((task) => `/proc/${pid}/task/${task}`))
-    .reduce((sum, task) => sum + Number(textOf(`${task}/schedstat`).split(' ')[0]) / 1000, 0)
+  return cluster.servers.reduce((sum, { pid }) => sum + (pid === null ? Number.NaN : cpuUsOf(pid)), 0)
 }
 
 /** Returns the largest value of a field of `/proc/PID/status` among the servers. */
