@@ -102,3 +102,13 @@ function forgetEntries(replica: Replica): void {
   log.trim(limits.retainedBytesMax, neededAfter)
   log.trim(limits.retainedBytesMax + limits.uncopiedBytesMax)
 }
+
+/**
+ * Drops more old entries than the replica's own limit asks for, because the server's other chains need the
+ * memory. Entries that a slot move needs are kept. A chain with a joiner keeps all: a joiner that falls
+ * behind them must begin its snapshot again.
+ */
+export function retainEntries(replica: Replica, bytesMax: number): void {
+  const { log, hooks, config } = replica
+  if (!config?.joining) log.trim(bytesMax + log.dirtyBytes, hooks.neededAfter(replica) ?? log.commit.seq)
+}

@@ -34,7 +34,7 @@ export interface ChainLimits {
   readonly changesWaitMsMax: number
   /**
    * Most bytes of committed entries that stay in memory. A successor, a joining replica or a changefeed
-   * client that is a little behind can catch up from them.
+   * client that is a little behind can catch up from them. The replicas of a server share this limit.
    */
   readonly retainedBytesMax: number
   /**

@@ -26,7 +26,6 @@ const SECTIONS = {
     ['chain', 'dirtyEntriesMax', 'uncommitted writes; further ones are answered `OVERLOADED` (backpressure)'],
     ['chain', 'dirtyBytesMax', 'the size of those writes'],
     ['chain', 'waitingReadsMax', 'reads that wait at one replica'],
-    ['chain', 'retainedBytesMax', 'committed entries that stay in memory for successors and the changefeed'],
     ['chain', 'sessionsMax', 'client sessions'],
     ['chain', 'sessionResultsMax', 'results that are kept for one session'],
     ['chain', 'resultBytesMax', 'the results of all sessions'],
@@ -34,7 +33,10 @@ const SECTIONS = {
     ['chain', 'delegationsMax', 'delegations of keys to client caches, at one replica'],
     ['chain', 'delegationMs', 'the time for which a client may answer reads of a delegated key'],
     ['chain', 'stallMs', 'the silence after which a neighbour is reported as suspect'],
-    ['server', 'OVERLAY_BYTES_MAX', 'changes that wait for the disk of the store'],
+  ],
+  'All chains of a server together': [
+    ['chain', 'retainedBytesMax', 'committed entries that stay in memory for successors and the changefeed'],
+    ['server', 'OVERLAY_BYTES_MAX', 'changes that wait for the disk of the stores'],
   ],
   Leases: [
     ['protocol', 'LEASE_MS', 'the shortest lease'],

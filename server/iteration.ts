@@ -145,6 +145,7 @@ export class Iteration {
     for (const { store } of replicas.values()) store.catchUp()
     replicas.confirmDurable() // catches up if a slow store has delayed a confirmation
     replicas.stepAll({ type: 'tick' })
+    replicas.forgetEntries()
     if (options.rests === false || !replicas.areIdle) this.#wake()
     else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)
     health.onTick(stepMs, this.#tickMs)

@@ -40,6 +40,11 @@ export class RaftLog {
     return this.#base
   }
 
+  /** The size of all entries up to the last one, compacted ones included. `reset` sets it to 0. */
+  get totalBytes(): number {
+    return this.#bytesThroughAt(this.#entries.length - 1)
+  }
+
   get last(): LogIndex {
     return asLogIndex(this.#base.lastIndex + this.#entries.length)
   }

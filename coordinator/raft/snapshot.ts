@@ -29,6 +29,17 @@ export function onCompacted(raft: Raft, meta: SnapshotMeta): void {
   log.compact(log.retainedFrom(meta.lastIndex, room), meta)
 }
 
+/**
+ * Deletes more of the entries that the snapshot covers, so that `bytesMax` bytes of them remain. A deletion
+ * takes time for each remaining entry, so it waits until there are an eighth too many.
+ */
+export function retainEntries({ log, limits }: Raft, bytesMax: number): void {
+  const { base, snapshot } = log
+  if (log.bytesBetween(base.lastIndex, snapshot.lastIndex) <= bytesMax * (1 + 1 / 8)) return
+  const room = { entriesMax: limits.retainedEntriesMax, bytesMax }
+  log.compact(log.retainedFrom(snapshot.lastIndex, room), snapshot)
+}
+
 /** Runs at the leader on each tick. Resends a chunk if the chunk or its reply seems to be lost. */
 export function onSnapshotTick(raft: Raft, leader: Leader, out: RaftOutbox): void {
   for (const [to, progress] of leader.progress) {

@@ -1,3 +1,4 @@
+import { retainEntries } from '../../chain/commit.ts'
 import type { DeferredEvent, Holder, LogRecord, Outbox } from '../../chain/events.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
 import { isDamaged } from '../../chain/recovery/unreadable.ts'
@@ -52,6 +53,15 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
 
   get writesOrdered(): number {
     return this.replica.counters.writes
+  }
+
+  get loggedBytes(): number {
+    const { addedBytes, dirtyBytes } = this.replica.log
+    return addedBytes - dirtyBytes
+  }
+
+  retain(bytesMax: number): void {
+    retainEntries(this.replica, bytesMax)
   }
 
   restore(records: readonly LogRecord[]): void {

@@ -13,6 +13,7 @@ import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { RejectReason, Rng } from '../../coordinator/raft/events.ts'
 import { asMemberId, asProposalId, type MemberId, type ProposalId } from '../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
+import { retainEntries } from '../../coordinator/raft/snapshot.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Failure } from '../../protocol/commands.ts'
@@ -249,6 +250,14 @@ export class QuorumHost extends BaseHost<RaftMessage> {
       default:
         return unreachable(event)
     }
+  }
+
+  get loggedBytes(): number {
+    return this.raft?.log.totalBytes ?? 0
+  }
+
+  retain(bytesMax: number): void {
+    if (this.raft !== null) retainEntries(this.raft, bytesMax)
   }
 
   onWoke(atMs: Millis): void {

@@ -1,3 +1,4 @@
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { noPrograms } from '../../chain/programs/programs.ts'
 import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
@@ -11,9 +12,10 @@ import type { ServerContext } from '../context.ts'
 import type { Standing } from '../membership/membership-ports.ts'
 import type { DataServerPorts, StoredRecord } from '../ports.ts'
 import { DeferredStore } from '../storage/deferred-store.ts'
+import { LogWindow } from './log-window.ts'
 import type { HostEvent, ReplicaHost } from './replica-host.ts'
 
-/** Most bytes of one chain's changes that may wait in memory to be written to its store. */
+/** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
 const OVERLAY_BYTES_MAX = 192 * 1024 * 1024
 /** Longest client-supplied chain name that we repeat in an error. */
 const NAME_SHOWN = 64
@@ -25,6 +27,7 @@ const NAME_SHOWN = 64
 export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   readonly #server: ServerContext
   readonly #clock: DataServerPorts['clock']
+  readonly #window: LogWindow
   #incarnation: Incarnation
   #lease = asMillis(0)
   standing: Standing = 'unregistered'
@@ -40,6 +43,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     super()
     this.#server = server
     this.#clock = server.ports.clock
+    this.#window = new LogWindow(server.options.limits?.retainedBytesMax ?? CHAIN_LIMITS.retainedBytesMax)
     this.#incarnation = server.options.incarnation
   }
 
@@ -209,10 +213,19 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   /**
    * Whether a chain's store keeps up with its writes. If not, the replica is not told that further entries
    * are durable. So nothing more commits, and the head soon answers OVERLOADED. This backpressure keeps a
-   * slow disk from filling the memory.
+   * slow disk from filling the memory. A chain below its even share of the limit is never held back.
    */
-  readonly #keepsUp = (chain: ChainId): boolean =>
-    (this.get(chain)?.store.overlayBytes ?? 0) < OVERLAY_BYTES_MAX
+  readonly #keepsUp = (chain: ChainId): boolean => {
+    if ((this.get(chain)?.store.overlayBytes ?? 0) * this.size < OVERLAY_BYTES_MAX) return true
+    let bytes = 0
+    for (const { store } of this.values()) bytes += store.overlayBytes
+    return bytes < OVERLAY_BYTES_MAX
+  }
+
+  /** Drops the committed entries that no longer fit into the memory that all replicas share. */
+  forgetEntries(): void {
+    this.#window.advance(this)
+  }
 
   // Lease and session.
 

@@ -121,6 +121,13 @@ export interface ReplicaHost {
    * replies.
    */
   readonly writesOrdered?: number
+  /** A count that grows by the size of each entry that the replica keeps for `retain` to drop. */
+  readonly loggedBytes?: number
+  /**
+   * Drops old committed entries from memory, so that about `bytesMax` bytes of them remain (see `LogWindow`).
+   * The replica may keep entries that it knows to be needed.
+   */
+  retain?(bytesMax: number): void
   /** Whether nothing has changed since the last tick, so that the next tick may be delayed. */
   readonly isIdle?: boolean
   /** How many keys clients may read from their caches on behalf of this replica. */

@@ -43,6 +43,7 @@ import {
 import { asError } from '../../runtime/as-error.ts'
 import { isDiskFull } from '../../runtime/storage/disk-space.ts'
 import type { DurableStore, StoreSnapshot } from './durable-store.ts'
+import { BatchShare } from './lmdb/batch-share.ts'
 import { scanLayers, visibleLayers } from './lmdb/merged-items.ts'
 import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
 import { RecentItems } from './lmdb/recent-items.ts'
@@ -64,7 +65,7 @@ export interface LmdbStoreOptions {
   readonly onFailure?: (error: Error) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
-   * MiB, 16,384 keys, 5 s.
+   * MiB, 16,384 keys, 5 s. The stores of a process share the size and the number of keys (see `BatchShare`).
    *
    * Batches are rare on purpose. Each batch costs an fsync, which delays the write-ahead log's own sync, and
    * rewrites a page for nearly every key. In a large batch, a key that changes often is also written only
@@ -76,6 +77,7 @@ export interface LmdbStoreOptions {
 }
 
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
+const batchShares = new Set<BatchShare>()
 /**
  * Keys that are copied from another chain in a slot move are written in smaller batches of this many keys,
  * which delay clients less. Small batches cost little here: the keys arrive in order, so few LMDB pages are
@@ -95,6 +97,7 @@ export class LmdbStore implements DurableStore {
    */
   readonly #recent = new RecentItems()
   readonly #batch: typeof BATCH
+  readonly #share: BatchShare
   /** The metadata except `applied`, which is kept apart because it changes with every entry. */
   #meta: Omit<StoreMeta, 'applied'> = EMPTY_META
   #applied: Position = EMPTY_POSITION
@@ -127,6 +130,7 @@ export class LmdbStore implements DurableStore {
     // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load()
     else this.#active.clear()
+    this.#share = new BatchShare(batchShares)
   }
 
   get(key: Key): Versioned | null {
@@ -264,6 +268,7 @@ export class LmdbStore implements DurableStore {
     if (this.#closed) return
     this.#closed = true
     this.#recent.close()
+    this.#share.close()
     for (const end of [...this.#snapshots]) end()
     try {
       if (this.#failure === null) await this.flush()
@@ -382,10 +387,11 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  #schedule(keys = this.#batch.keys): void {
+  #schedule(keysMax = this.#batch.keys): void {
     if (this.#failure !== null || this.#closed) return
-    const { bytes, delayMs } = this.#batch
-    if (this.#active.bytes >= bytes || this.#active.items.size >= keys) {
+    const { bytes, keys, delayMs } = this.#batch
+    const keyCount = this.#active.items.size
+    if (!this.#share.mayGrow(Math.max(this.#active.bytes / bytes, keyCount / keys)) || keyCount >= keysMax) {
       this.#seal()
       this.#immediate ??= setImmediate(() => {
         this.#immediate = null
@@ -412,6 +418,7 @@ export class LmdbStore implements DurableStore {
     const sessions = new Map(Array.from(overlay.sessions, (id) => [id, this.#sessions.copy(id)] as const))
     this.#sealed.unshift({ overlay, sessions, meta: { ...this.meta, keyCount: this.#keyCount } })
     this.#sealCount++
+    this.#share.onSealed()
     this.#active = new Overlay()
   }
 

@@ -3,6 +3,7 @@
  * page (ARCHITECTURE §3.4).
  */
 import { expect, test } from 'vitest'
+import { retainEntries } from '../../chain/commit.ts'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
@@ -358,4 +359,15 @@ test('what a successor has dropped before it heard of a move is repeated without
   expect(sent.splice(0)).toEqual(['config'])
   iterate({ type: 'message', from, message: { type: 'config-request', epoch: asEpoch(3) } })
   expect(sent).toEqual(['version-query', 'append'])
+})
+
+test("a head keeps the entries that a move needs, also when the server's other chains want the memory", () => {
+  const source = headOf(MOVE.from)
+  source.hear(headOf(MOVE.to))
+  source.increment(300)
+  retainEntries(source.replica, 1)
+  expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
+  source.configure(2, { moved: { number: 1, with: MOVE.to } })
+  retainEntries(source.replica, 1)
+  expect(source.replica.log.retainedBytes).toBe(0)
 })

@@ -6,20 +6,22 @@ const BYTES_MAX = 32 * 1024 * 1024
 const ITEM_OVERHEAD_BYTES = 200
 /** Longer values are not cached: copying them takes more time than the lookup. */
 const VALUE_BYTES_MAX = 16 * 1024
-let stores = 0
+const caches = new Set<RecentItems>()
+/** The size of the young generations of all caches. */
+let youngBytes = 0
 
 /**
  * Caches items that were recently read from LMDB, where a lookup and copy take five times as long. There are
  * two generations. When the young one is full, the old one is dropped. So items that are read often stay, and
- * nothing has to be sorted by age.
+ * nothing has to be sorted by age. The caches of all stores change generations together, so a store that is
+ * read much gets the memory that the others do not use.
  */
 export class RecentItems {
   #young = new Map<Key, Versioned>()
   #old = new Map<Key, Versioned>()
-  #youngBytes = 0
 
   constructor() {
-    stores++
+    caches.add(this)
   }
 
   get(key: Key): Versioned | null {
@@ -34,12 +36,14 @@ export class RecentItems {
 
   add(key: Key, item: Versioned): void {
     if (item.value.length > VALUE_BYTES_MAX) return
-    this.#youngBytes += ITEM_OVERHEAD_BYTES + key.length + item.value.length
+    youngBytes += ITEM_OVERHEAD_BYTES + key.length + item.value.length
     this.#young.set(key, item)
-    if (this.#youngBytes <= BYTES_MAX / 2 / stores) return
-    this.#old = this.#young
-    this.#young = new Map()
-    this.#youngBytes = 0
+    if (youngBytes <= BYTES_MAX / 2) return
+    for (const cache of caches) {
+      cache.#old = cache.#young
+      cache.#young = new Map()
+    }
+    youngBytes = 0
   }
 
   forget(key: Key): void {
@@ -49,12 +53,10 @@ export class RecentItems {
   clear(): void {
     this.#young.clear()
     this.#old.clear()
-    this.#youngBytes = 0
   }
 
-  /** Empties the cache, and releases its share of the memory limit to the other stores. */
   close(): void {
     this.clear()
-    stores--
+    caches.delete(this)
   }
 }

@@ -1,0 +1,56 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { BatchShare } from '../../../server/storage/lmdb/batch-share.ts'
+
+const STEP = 1 / 1024
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
+afterEach(() => void vi.useRealTimers())
+
+function sharesOf(count: number): BatchShare[] {
+  const all = new Set<BatchShare>()
+  return Array.from({ length: count }, () => new BatchShare(all))
+}
+
+/** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
+function batchesOf(busy: readonly BatchShare[], count: number): number[] {
+  const stores = busy.map((share) => ({ share, size: 0 }))
+  const batches: number[] = []
+  while (batches.length < count)
+    for (const store of stores) {
+      store.size += STEP
+      if (store.share.mayGrow(store.size)) continue
+      store.share.onSealed()
+      batches.push(store.size)
+      store.size = 0
+    }
+  return batches
+}
+
+test.each([1, 8, 256])('one busy store of %i has full batches', (count) => {
+  expect(batchesOf(sharesOf(count).slice(0, 1), 3)).toEqual([1, 1, 1])
+})
+
+test.each([
+  [2, 1 / 2],
+  [8, 1 / 8],
+  [64, 1 / 16],
+])('%i busy stores have batches of %f', (count, size) => {
+  for (const batch of batchesOf(sharesOf(count), 3 * count)) expect(batch).toBeCloseTo(size, 1)
+})
+
+test('a store gets the memory back when the others rest or are closed', () => {
+  const shares = sharesOf(8)
+  batchesOf(shares, 8)
+  vi.advanceTimersByTime(6000)
+  expect(batchesOf(shares.slice(0, 1), 1)[0]).toBeGreaterThan(0.9)
+  for (const share of shares.slice(0, -1)) share.close()
+  expect(batchesOf(shares.slice(-1), 1)).toEqual([1])
+})
+
+test('stores that are busy one after another do not all get the page buffers of a full batch', () => {
+  const largest = sharesOf(8).flatMap((share) => {
+    vi.advanceTimersByTime(6000)
+    return batchesOf([share], 1)
+  })
+  expect(largest).toEqual([1, 1, 3 / 8, 1 / 8, 1 / 8, 1 / 8, 1 / 8, 1 / 8])
+})
