@@ -94,6 +94,7 @@ const LONGER = [
     'write-order',
     'idle-client',
     'proxy-moves',
+    'compaction',
     'sites',
   ].map((name) => `test/cluster/${name}.test.ts`),
 ]

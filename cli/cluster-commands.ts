@@ -24,6 +24,7 @@ export const CLUSTER_COMMANDS: CommandLoaders = {
   chain: async () => (await import('./commands/chain.ts')).chainCommand,
   scale: async () => (await import('./commands/scale.ts')).scaleCommand,
   rebalance: async () => (await import('./commands/rebalance.ts')).rebalanceCommand,
+  compact: async () => (await import('./commands/compact.ts')).compactCommand,
   settings: async () => (await import('./commands/settings.ts')).settingsCommand,
   slots: async () => (await import('./commands/slots.ts')).slotsCommand,
   znode: async () => (await import('./commands/znode.ts')).znodeCommand,

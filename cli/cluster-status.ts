@@ -4,13 +4,14 @@ import type { ServerStatus } from '../client/index.ts'
 import type { ChainNote } from '../coordinator/manager/view.ts'
 import type { Joiner } from '../protocol/chain-config.ts'
 import { membersWanted, newestOptions } from '../protocol/cluster.ts'
-import type { DataServerStatus, ReplicaStatus } from '../protocol/status.ts'
+import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../protocol/status.ts'
+import { sizeText } from '../runtime/number-text.ts'
 import { unreadyReason } from '../server/status/readiness.ts'
 import { table } from './output.ts'
 
 interface ReplicaRow {
   readonly server: string
-  readonly replica: ReplicaStatus
+  readonly replica: HostedReplicaStatus
 }
 
 /** One chain as its members report it, in the newest epoch that any of them knows. */
@@ -120,7 +121,20 @@ function progressText(members: readonly Marked[], wanted: number | null): string
   return wanted === null || serving === wanted ? '' : `; ${serving} of ${wanted} members serve`
 }
 
-const HEAD = ['chain', 'server', 'role', 'epoch', 'commit', 'dirty', 'lag', 'keys', 'lease', 'remarks']
+const HEAD = [
+  'chain',
+  'server',
+  'role',
+  'epoch',
+  'commit',
+  'dirty',
+  'lag',
+  'keys',
+  'file',
+  'free',
+  'lease',
+  'remarks',
+]
 
 export function replicaTable(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string {
   const rows = chains.flatMap((picture) => [
@@ -161,16 +175,30 @@ function replicaRow(
   { server, replica }: ReplicaRow,
   servers: readonly ServerStatus[],
 ): Row {
-  const { role, epoch, commit = '', dirty = '', keys, leaseMs = 0 } = replica
+  const { role, epoch, commit = '', dirty = '', keys, file, leaseMs = 0 } = replica
   const lag = lagOf(picture, replica)
   const storage = servers.find((other) => other.server === server)?.status?.storage
   const remarks = remarksOf(picture, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
   const { chain } = picture
-  return [chain, server, role, epoch, commit, dirty, lag, keys, leaseText(leaseMs), remarks.join(', ')]
+  const space = file === undefined ? ['', ''] : [sizeText(file.bytes), percentText(file.freeShare)]
+  return [
+    chain,
+    server,
+    role,
+    epoch,
+    commit,
+    dirty,
+    lag,
+    keys,
+    ...space,
+    leaseText(leaseMs),
+    remarks.join(', '),
+  ]
 }
 
-function remarksOf(picture: ChainPicture, server: string, replica: ReplicaStatus): string[] {
+function remarksOf(picture: ChainPicture, server: string, replica: HostedReplicaStatus): string[] {
+  const compactedShare = replica.file?.compactedShare ?? null
   const member = picture.members.find((other) => other.server === server)
   const isJoining = picture.joining?.server === server
   return [
@@ -180,9 +208,12 @@ function remarksOf(picture: ChainPicture, server: string, replica: ReplicaStatus
     ...(member?.leaving || replica.leaving ? ['leaving'] : []),
     ...(replica.epoch < picture.epoch ? ['has not heard of the newest epoch'] : []),
     ...(replica.receivingSnapshot ? ['receives a snapshot'] : []),
+    ...(compactedShare === null ? [] : [`compacting: ${percentText(compactedShare)}`]),
     ...(replica.suspects ? [`suspects ${replica.suspects}`] : []),
   ]
 }
+
+const percentText = (share: number) => `${Math.floor(100 * share)} %`
 
 const leaseText = (ms: number) => (ms > 0 ? `${(ms / 1000).toFixed(1)} s` : 'none')
 
@@ -200,6 +231,11 @@ export function alarmsOf(chains: readonly ChainPicture[], servers: readonly Serv
       alarms.push(
         `${server}: its disk has ${Math.round((disk?.freeBytes ?? 0) / MIB)} MiB free. It takes no further chain; make room before writes fail`,
       )
+    for (const { chain, file } of status.replicas)
+      if (file?.compactionProblem && file.freeShare > 0.5)
+        alarms.push(
+          `${server}: its store of ${chain} is mostly free, and was not compacted: ${file.compactionProblem}`,
+        )
   }
   const versions = new Set(running.map(({ version }) => version))
   if (versions.size > 1)

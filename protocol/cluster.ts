@@ -41,6 +41,8 @@ export interface ClusterOptions {
   readonly autoBalance?: boolean
   /** Whether the manager replaces members that make their chain slow. Default: true. */
   readonly demoteSlow?: boolean
+  /** Whether servers compact a store by themselves when most of its file is free. Default: true. */
+  readonly autoCompact?: boolean
   /**
    * The timeout of the data servers' coordinator sessions, and so the longest time until a dead server is
    * noticed.
@@ -77,6 +79,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObject({
   silenceMs: ifValid(positiveCount),
   autoBalance: ifValid(v.literal(true)),
   demoteSlow: ifValid(v.literal(false)),
+  autoCompact: ifValid(v.literal(false)),
   unwantedChains: ifValid(validItems(v.pipe(v.string(), v.transform(asChainId)))),
   chainReplicas: ifValid(v.pipe(validByName(positiveCount), v.minEntries(1))),
   placement: ifValid(placementSchema),

@@ -97,6 +97,21 @@ const replicaStatusSchema = v.object({
   delegationWaitMs: optional(number),
 })
 
+/** The file of a replica's store. Deletions free pages in it, and a compaction returns them to the disk. */
+export type StoreFileStatus = Parsed<typeof storeFileSchema>
+const storeFileSchema = v.object({
+  bytes: number,
+  freeBytes: number,
+  /** The share of the file that is free, from 0 to 1. */
+  freeShare: number,
+  /** Number of compactions since the process started. */
+  compactions: number,
+  /** How much the running compaction has copied, from 0 to 1. Null if none runs. */
+  compactedShare: v.nullable(number),
+  /** Why the last compaction was not finished, or null. */
+  compactionProblem: v.nullable(text),
+})
+
 /** The status of a replica, with what the server knows about its storage. */
 export type HostedReplicaStatus = Parsed<typeof hostedReplicaSchema>
 const hostedReplicaSchema = v.object({
@@ -109,6 +124,8 @@ const hostedReplicaSchema = v.object({
   heldEpoch: number,
   /** Size of the changes that are not in the file of the store yet. */
   storeBacklogBytes: number,
+  /** A simulated server has no files. */
+  file: optional(storeFileSchema),
   /** Number of configurations of the chain that this process has adopted. */
   adoptedConfigurations: number,
 })

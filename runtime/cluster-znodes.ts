@@ -2,7 +2,8 @@
  * The cluster's part of the coordinators' tree: the path of each znode, and what it holds. All content is
  * validated when it is read, because anybody with a ZooKeeper shell may have written it.
  *
- * Two formats are in other files:
+ * Some formats are in other files:
+ * - The orders and locks of compactions are in compaction-znodes.ts.
  * - A chain's configuration is in protocol/chain-config.ts. Replicas and clients get the same JSON in
  *   messages, and protocol/ may not import this file.
  * - A user is in security/user-znode.ts. The simulator and the page run this file, and they have no `Buffer`.
@@ -56,6 +57,8 @@ export const PATHS = {
   probations: '/catenary/probations',
   users: '/catenary/users',
   slotOrders: '/catenary/slots',
+  compactionOrders: '/catenary/compact',
+  compactionLocks: '/catenary/compacting',
 } as const
 
 export const serverPath = (server: string) => `${PATHS.servers}/${server}`

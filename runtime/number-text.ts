@@ -32,3 +32,9 @@ export function bytesText(bytes: number | null): string {
 
 const digits = (value: number) =>
   value >= 100 ? String(Math.round(value)) : value >= 10 ? value.toFixed(1) : value.toFixed(2)
+
+/** Formats a size: `48 KiB`, `595.2 MiB`, `1.5 GiB`. */
+export function sizeText(bytes: number): string {
+  if (bytes < 1024 ** 2) return `${Math.round(bytes / 1024)} KiB`
+  return bytes < 1024 ** 3 ? `${(bytes / 1024 ** 2).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`
+}

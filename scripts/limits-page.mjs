@@ -64,6 +64,11 @@ const SECTIONS = {
     ['coordinator', 'handoverDeadlineMs', 'the time for which writes wait before it is taken back'],
     ['coordinator', 'moveBackoffMs', 'the pause before its second attempt'],
   ],
+  'Automatic compaction of a store': [
+    ['server', 'compactedFreeBytesMin', 'the least free space in a file; more than half must be free, too'],
+    ['server', 'afterDeletionsMs', 'the wait after deletions'],
+    ['server', 'afterOverwritesMs', 'the first wait if overwrites have freed the space'],
+  ],
   'The native protocol': [
     ['protocol', 'frameBytesMax', 'the payload of a frame'],
     ['protocol', 'queueBytesMax', 'data that waits for one peer'],

@@ -41,6 +41,10 @@ export const settingsCommand = command({
       describe:
         'Whether a member that makes its chain slow is replaced. Dead, cut-off and hung ones always are',
     },
+    'auto-compact': {
+      choices: ['on', 'off'] as const,
+      describe: 'Whether a server compacts a store by itself when most of its file is free',
+    },
     ...yesOption,
     ...jsonOption,
     ...ensembleOptions,
@@ -54,7 +58,7 @@ export const settingsCommand = command({
   epilogue: [
     'replicas, placement, auto-balance and demote-slow: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
-    'silence-timeout: at each server as soon as it hears of the change. Four round trips are added to it.',
+    'silence-timeout and auto-compact: at each server as soon as it hears of the change. Four round trips are added to the timeout.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
   handler: async (args) => {
@@ -70,6 +74,7 @@ export const settingsCommand = command({
         ...(placement !== undefined && { placement }),
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
         ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
+        ...(args['auto-compact'] !== undefined && { autoCompact: args['auto-compact'] === 'on' }),
       }
       if (Object.keys(change).length > 0) {
         checkChange(before, change)
@@ -126,6 +131,7 @@ export function settingsText(tree: ClusterTree): string {
       ['placement', placementToText(placement), placementRemarks(tree)],
       ['auto-balance', autoBalance ? 'on' : 'off', ''],
       ['demote-slow', tree.options.demoteSlow === false ? 'off' : 'on', ''],
+      ['auto-compact', tree.options.autoCompact === false ? 'off' : 'on', ''],
       ['durability', durability, notYetDurable(tree) ?? ''],
       ['session-timeout', `${tree.options.sessionTimeoutMs} ms`, timeoutRemarks(tree)],
       ['silence-timeout', `${silenceOf(tree.options)} ms`, ''],

@@ -5,13 +5,14 @@ import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
 import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
-import type { HostedReplicaStatus } from '../../protocol/status.ts'
+import type { HostedReplicaStatus, StoreFileStatus } from '../../protocol/status.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { ServerContext } from '../context.ts'
 import type { Standing } from '../membership/membership-ports.ts'
 import type { DataServerPorts, StoredRecord } from '../ports.ts'
 import { DeferredStore } from '../storage/deferred-store.ts'
+import type { CompactableFile } from '../storage/durable-store.ts'
 import { LogWindow } from './log-window.ts'
 import type { HostEvent, ReplicaHost } from './replica-host.ts'
 
@@ -294,12 +295,25 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       holdsData: hosted.held !== null,
       heldEpoch: hosted.held?.epoch ?? 0,
       storeBacklogBytes: hosted.store.overlayBytes,
+      ...(hosted.store.file !== undefined && { file: fileStatusOf(hosted.store.file) }),
       adoptedConfigurations: hosted.configurationCount ?? 0,
     }))
   }
 
   get areIdle(): boolean {
     return [...this.values()].every(({ isIdle }) => isIdle)
+  }
+}
+
+function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: CompactableFile): StoreFileStatus {
+  const freeBytes = fileBytes - usedBytes
+  return {
+    bytes: fileBytes,
+    freeBytes,
+    freeShare: freeBytes / Math.max(fileBytes, 1),
+    compactions: compactions.count,
+    compactedShare: compactions.share,
+    compactionProblem: compactions.problem,
   }
 }
 

@@ -29,6 +29,7 @@ import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import { type DataDirectory, openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { checkTransport, openClientTransport } from '../../transport/open-client.ts'
+import { Compactor } from '../compaction/compactor.ts'
 import type { DataServer } from '../data-server.ts'
 import type { ReplicationProtocol } from '../hosting/replica-host.ts'
 import { ClusterMemory } from '../membership/cluster-memory.ts'
@@ -139,6 +140,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     logger,
   })
   const redis = await openRedis(options, server, cluster.chainCount, { guard, tls, programs })
+  const compactor = new Compactor(server)
   membership = new Membership({
     server,
     clusterId: cluster.clusterId,
@@ -147,7 +149,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     sessionTimeoutMs: options.sessionTimeoutMs,
     registration: registrationOf(options, { server, http, redis, dataId: data.dataId }),
     nextIncarnation: () => data.nextIncarnationAside(),
-    onSession: watchersOf(guard, server),
+    onSession: watchersOf(guard, server, compactor),
     ports,
   })
   memory.onOptions = (changed) => server.durability.follow(changed)
@@ -156,7 +158,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
     'data server is up',
   )
-  return { stop: () => stopAll({ server, membership, redis, http, tls, data, memory, logger }) }
+  return { stop: () => stopAll({ server, membership, compactor, redis, http, tls, data, memory, logger }) }
 }
 
 /** Validates names and addresses before the server's data directory is created. */
@@ -194,20 +196,23 @@ function registrationOf(
 }
 
 /**
- * Sets the other watches of each new session: on the users, and on the manager's notes for the server's
- * status.
+ * Sets the other watches of each new session: on the users, on orders to compact, and on the manager's notes
+ * for the server's status.
  */
-const watchersOf = (guard: Guard, server: DataServer) => (session: CoordinatorClient) => {
-  guard.users?.follow(session)
-  session.watchData(PATHS.notes, (znode) => {
-    const notes = znode === null ? [] : notesFromJson(Buffer.from(znode.data).toString('utf8'))
-    server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
-  })
-}
+const watchersOf =
+  (guard: Guard, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
+    compactor.follow(session)
+    guard.users?.follow(session)
+    session.watchData(PATHS.notes, (znode) => {
+      const notes = znode === null ? [] : notesFromJson(Buffer.from(znode.data).toString('utf8'))
+      server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
+    })
+  }
 
 interface Parts {
   readonly server: DataServer
   readonly membership: Membership | null
+  readonly compactor: Compactor
   readonly redis: RedisListener | null
   readonly http: HttpListener
   readonly tls: NodeTls | null
@@ -216,7 +221,9 @@ interface Parts {
   readonly logger: Logger
 }
 
-async function stopAll({ server, membership, redis, http, tls, data, memory, logger }: Parts): Promise<void> {
+async function stopAll(parts: Parts): Promise<void> {
+  const { server, membership, compactor, redis, http, tls, data, memory, logger } = parts
+  compactor.stop()
   server.loseSession() // stop serving before the session is closed
   await membership?.stop()
   await redis?.close()

@@ -200,6 +200,22 @@ const REPLICAS: readonly Family<ServerView>[] = [
     'Changes that are not in the file of the store yet',
     (of) => of.storeBacklogBytes,
   ),
+  gaugeOfEach('catenary_store_file_bytes', 'Size of the file of the store', (of) => of.file?.bytes),
+  gaugeOfEach(
+    'catenary_store_free_ratio',
+    'Share of the file of the store that is free, from 0 to 1',
+    (of) => of.file?.freeShare,
+  ),
+  gaugeOfEach(
+    'catenary_store_compacting',
+    '1 while the file of the store is compacted',
+    (of) => of.file && of.file.compactedShare !== null,
+  ),
+  counterOfEach(
+    'catenary_store_compactions_total',
+    'Finished compactions of the store',
+    (of) => of.file?.compactions,
+  ),
   gaugeOfEach(
     'catenary_receiving_snapshot',
     '1 while it receives a copy of all data',

@@ -10,7 +10,7 @@ import type {
 import type { Versioned } from '../../protocol/commands.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
-import type { DurableStore, StoreSnapshot } from './durable-store.ts'
+import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /**
  * If no client reads from a store, it collects committed entries until they have this size, and applies them
@@ -127,6 +127,10 @@ export class DeferredStore implements DurableStore {
 
   get overlayBytes(): number {
     return this.#store.overlayBytes
+  }
+
+  get file(): CompactableFile | undefined {
+    return this.#store.file
   }
 
   get storedBytes(): number {

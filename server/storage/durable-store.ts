@@ -10,6 +10,8 @@ export interface DurableStore extends CleanStore {
   readonly overlayBytes: number
   /** The disk space used by keys and values, if the store knows it. */
   readonly storedBytes?: number
+  /** The file of the store, if it has one. */
+  readonly file?: CompactableFile | undefined
   /** Opens a snapshot of the current state. Absent if the store does not support snapshots. */
   snapshot?(): StoreSnapshot
 }
@@ -30,4 +32,42 @@ export interface StoreSnapshot {
    */
   page(after: Key | null, bytesMax: number, prefix?: Key): StoredItem[]
   close(): void
+}
+
+/** A file that keeps its size when data is deleted, until it is compacted. */
+export interface CompactableFile {
+  /** The size after the last batch. */
+  readonly size: FileSize
+  readonly compactions: {
+    /** Number of compactions since the store was opened. */
+    readonly count: number
+    /** How much the running compaction has copied, from 0 to 1. Null if none runs. */
+    readonly share: number | null
+    /** Why the last compaction was not finished, or null. */
+    readonly problem: string | null
+  }
+  /**
+   * Replaces the file by one without free pages. The store serves reads and writes meanwhile, and a crash at
+   * any point loses nothing. An open snapshot keeps the space of the old file until it is closed.
+   *
+   * @param beforeStep - called before each step of the copy. It may throw to abandon the compaction.
+   * @param stepBytes - the size of a step. Default: 2 MiB.
+   * @throws if the copy fails or is abandoned, or the store is closed. The store then keeps its file.
+   */
+  compact(beforeStep: (step: CompactionStep) => void, stepBytes?: number): Promise<void>
+}
+
+export interface FileSize {
+  readonly fileBytes: number
+  /** Size of the pages that hold data. The rest of the file is free. */
+  readonly usedBytes: number
+  /** The greatest `usedBytes` of this file. After a restart it is not known, and is the size of the file. */
+  readonly peakUsedBytes: number
+}
+
+export interface CompactionStep {
+  /** The share of the data that is copied, from 0 to 1. */
+  readonly share: number
+  /** Size of the copy so far. */
+  readonly copiedBytes: number
 }

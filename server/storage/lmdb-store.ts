@@ -42,7 +42,7 @@ import {
 } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { isDiskFull } from '../../runtime/storage/disk-space.ts'
-import type { DurableStore, StoreSnapshot } from './durable-store.ts'
+import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 import { BatchShare } from './lmdb/batch-share.ts'
 import { scanLayers, visibleLayers } from './lmdb/merged-items.ts'
 import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
@@ -241,6 +241,10 @@ export class LmdbStore implements DurableStore {
     return this.#sealed.reduce((bytes, { overlay }) => bytes + overlay.bytes, this.#active.bytes)
   }
 
+  get file(): CompactableFile {
+    return this.#file
+  }
+
   /** The newest position that would survive a power cut. */
   get flushedPosition(): Position {
     return this.#flushed
@@ -380,7 +384,7 @@ export class LmdbStore implements DurableStore {
       page: (after, bytesMax, prefix = asKey('')) => {
         if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
         const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
-        const stored = reading === null ? null : this.#file.items.from(scanStart(options), reading)
+        const stored = reading?.from(scanStart(options)) ?? null
         return scanLayers(layers, stored, options)
       },
       close,

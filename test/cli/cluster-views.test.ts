@@ -82,7 +82,7 @@ describe('status', () => {
       .filter((line) => line.startsWith('│'))
       .slice(1)
       .map((line) => line.split('│').map((cell) => cell.trim()))
-      .map((cells) => [cells[2], cells[7], cells[10]])
+      .map((cells) => [cells[2], cells[7], cells[12]])
     expect(rows).toEqual([
       ['n2', '0', 'suspects n3'],
       ['n1', '4', 'not serving'],

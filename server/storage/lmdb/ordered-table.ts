@@ -80,7 +80,7 @@ export class OrderedTable {
 
   /**
    * Size of the LMDB pages that this table uses. It includes the whole sub-database for long keys, which all
-   * tables share. The file itself never shrinks, so it may be larger.
+   * tables share. The file also has free pages, so it may be larger.
    */
   get bytes(): number {
     return bytesOf(this.#own) + bytesOf(this.#tails)

@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { open } from 'lmdb'
@@ -6,10 +7,14 @@ import * as v from 'valibot'
 import type { SessionRecord } from '../../../chain/store/clean-store.ts'
 import { asKey, asMillis, type Key } from '../../../protocol/ids.ts'
 import { epoch, parseJsonOrThrow, type Schema, seq } from '../../../protocol/json.ts'
+import { asError } from '../../../runtime/as-error.ts'
 import { checkRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
+import type { CompactableFile, CompactionStep, FileSize } from '../durable-store.ts'
+import { compactFile, deleteUnfinishedCopy, releaseSpace } from './compaction.ts'
+import { DATA_FILE, fileBytesIn, fileOptions, LOCK_FILE, PAGE_BYTES } from './file-options.ts'
 import { convertFormat2, itemsOfFormat2 } from './format-2.ts'
-import { type BinaryDatabase, openBinary, type Transaction } from './ordered-table.ts'
+import { type BinaryDatabase, openBinary, type Row } from './ordered-table.ts'
 import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
 import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { DATABASES, PreparedWrites } from './prepared-writes.ts'
@@ -18,29 +23,12 @@ import { itemIn, StoredExpiries, StoredItems } from './stored-items.ts'
 import { runInWriter } from './writer-thread.ts'
 
 const FORMAT = 3
-const PAGE_BYTES = 4096
-/**
- * The size of LMDB's memory map. It can be large, because it uses only address space and not memory. With a
- * smaller size, the library would create larger maps as needed and keep the old ones. The process's resident
- * size would then count the same pages several times.
- */
-const MAP_BYTES = 64 * 1024 ** 3
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
 const ENCODED_AT_ONCE = { keys: 1024, bytes: 1024 * 1024 }
 const META_KEY = 'meta'
 const NEVER = asMillis(0)
-/** The file names that LMDB uses. */
-const [DATA_FILE, LOCK_FILE] = ['data.mdb', 'lock.mdb']
-const hasContent = (file: string) => (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0
-const fileOptions = (path: string) =>
-  ({
-    path,
-    noSubdir: false,
-    pageSize: PAGE_BYTES,
-    mapSize: MAP_BYTES,
-    maxDbs: DATABASES.length,
-    encoding: 'binary',
-  }) as const
+/** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
+const STEP_BYTES = 2 * 1024 * 1024
 
 /** @throws {FormatError} the file has a format that this version cannot read. It is left as it is. */
 function openFile(path: string) {
@@ -50,11 +38,41 @@ function openFile(path: string) {
     const meta = metaIn(state, path)
     if (meta?.format === 2) convertFormat2(root, (writes) => putMeta({ ...meta, format: FORMAT }, writes))
     const sessions = openBinary(root, 'sessions')
-    return { root, sessions, state, items: new StoredItems(root), expiries: new StoredExpiries(root) }
+    const all = DATABASES.map((name) => openBinary(root, name))
+    return {
+      root,
+      sessions,
+      state,
+      items: new StoredItems(root),
+      expiries: new StoredExpiries(root),
+      /** A promise for each open `Reading`, which resolves at its end. */
+      readings: new Set<Promise<void>>(),
+      usedBytes: () => PAGE_BYTES * all.reduce((sum, database) => sum + pagesOf(database), FIXED_PAGES),
+      close: () => root.close(),
+    }
   } catch (error) {
     void root.close()
     throw error
   }
+}
+
+type OpenFile = ReturnType<typeof openFile>
+
+/** The pages of every file: two for LMDB's own state, and one that lists the databases. */
+const FIXED_PAGES = 3
+
+function pagesOf(database: BinaryDatabase): number {
+  const stats = database.getStats() as Record<
+    'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages',
+    number
+  >
+  return stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
+}
+
+/** A view of the items that later batches and compactions do not change. The caller ends it with `done`. */
+interface Reading {
+  from(start: Key): Generator<Row, void>
+  done(): void
 }
 
 type StoredMeta = OverlayMeta & { readonly format: number }
@@ -93,7 +111,7 @@ export async function someItemIn(
   path: string,
   test: (item: { key: Key; value: Uint8Array }) => boolean,
 ): Promise<boolean> {
-  if (!hasContent(join(path, DATA_FILE))) return false
+  if (fileBytesIn(path) === 0) return false
   // Even a reader writes to LMDB's lock file. So open the data through a link, beside another lock file.
   const aside = fs.mkdtempSync(join(path, 'reading-'))
   try {
@@ -116,9 +134,16 @@ export async function someItemIn(
 }
 
 /** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
-export class StoreFile {
+export class StoreFile implements CompactableFile {
   readonly #path: string
-  #opened: ReturnType<typeof openFile> | null = null
+  #opened: OpenFile | null = null
+  size: FileSize = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
+  compactions: CompactableFile['compactions'] = { count: 0, share: null, problem: null }
+  /** The running compaction, and the replaced files that are not closed yet. These promises never reject. */
+  readonly #background = new Set<Promise<unknown>>()
+  /** Set if a compaction has failed after its rename, so that nothing more may be written. */
+  #broken: Error | null = null
+  #isClosed = false
 
   /**
    * Opens the file if it exists. Otherwise the first `write` creates it, in the writer thread. Creating it
@@ -129,8 +154,12 @@ export class StoreFile {
   constructor(path: string) {
     this.#path = path
     fs.mkdirSync(path, { recursive: true })
-    if (!hasContent(join(path, DATA_FILE)) || !hasContent(join(path, LOCK_FILE))) checkRoom(path)
-    if (hasContent(join(path, DATA_FILE))) this.#opened = openFile(path)
+    deleteUnfinishedCopy(path)
+    const fileBytes = fileBytesIn(path)
+    if (fileBytes === 0 || fileBytesIn(path, LOCK_FILE) === 0) checkRoom(path)
+    if (fileBytes === 0) return
+    this.#opened = openFile(path)
+    this.#measure(fileBytes)
   }
 
   /** Whether the file exists. Nothing may be read until it does. */
@@ -146,7 +175,7 @@ export class StoreFile {
     return this.#file.expiries
   }
 
-  get #file(): ReturnType<typeof openFile> {
+  get #file(): OpenFile {
     if (this.#opened === null) throw new Error(`the store in ${this.#path} is read before it has a file`)
     return this.#opened
   }
@@ -160,9 +189,23 @@ export class StoreFile {
     for (const { value } of this.#file.sessions.getRange({ start: '' })) yield decodeSession(value)
   }
 
-  /** Begins a read transaction, which sees the items as they are now. The caller ends it with `done`. */
-  beginReading(): Transaction {
-    return this.#file.root.useReadTransaction()
+  /** Begins a read transaction, which sees the items as they are now. */
+  beginReading(): Reading {
+    const { root, items, readings } = this.#file
+    const transaction = root.useReadTransaction()
+    let onEnded = () => {}
+    const ended = new Promise<void>((resolve) => {
+      onEnded = resolve
+    })
+    readings.add(ended)
+    return {
+      from: (start) => items.from(start, transaction),
+      done: () => {
+        transaction.done()
+        readings.delete(ended)
+        onEnded()
+      },
+    }
   }
 
   /**
@@ -173,17 +216,85 @@ export class StoreFile {
    */
   async write(batch: SealedOverlay, isUrgent: () => boolean): Promise<void> {
     await runInWriter(async () => {
+      if (this.#broken !== null) throw this.#broken
       const chunks = await prepared(batch, isUrgent)
       if (!this.exists) checkRoom(this.#path)
       return { type: 'write', file: fileOptions(this.#path), clears: batch.overlay.cleared, chunks }
     })
     this.#opened ??= openFile(this.#path)
     this.#opened.root.resetReadTxn() // otherwise a read could still see the state before the commit
+    this.#measure(this.size.peakUsedBytes)
   }
 
+  #measure(peakUsedBytes: number): void {
+    const fileBytes = fileBytesIn(this.#path)
+    const usedBytes = Math.min(this.#file.usedBytes(), fileBytes)
+    this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(peakUsedBytes, usedBytes) }
+  }
+
+  async compact(beforeStep: (step: CompactionStep) => void, stepBytes = STEP_BYTES): Promise<void> {
+    const { count, share } = this.compactions
+    if (share !== null) throw new Error('the store is being compacted already')
+    if (!this.exists) return
+    /** The release of the replaced file, unless it has to wait for a reader. */
+    let released: Promise<unknown> | null = null
+    const compaction = compactFile({
+      path: this.#path,
+      stepBytes,
+      beforeStep: (step) => {
+        if (this.#isClosed) throw new Error('the store was closed')
+        if (this.#broken !== null) throw this.#broken
+        this.compactions = { count, share: step.share, problem: null }
+        beforeStep(step)
+      },
+      open: openFile,
+      adopt: (copy, handle) => {
+        const old = this.#file
+        this.#opened = copy
+        const retired = this.#inBackground(retire(old, handle))
+        if (old.readings.size === 0) released = retired
+        this.#measure(0)
+      },
+      onBroken: (error) => {
+        this.#broken = error
+      },
+    })
+    void this.#inBackground(compaction)
+    try {
+      await compaction
+      await released
+      this.compactions = { count: count + 1, share: null, problem: null }
+    } catch (error) {
+      this.compactions = { count, share: null, problem: asError(error).message }
+      throw error
+    }
+  }
+
+  /** Makes `close` wait for `work`. @returns a promise that resolves when `work` has ended in any way. */
+  #inBackground(work: Promise<void>): Promise<unknown> {
+    const forget = () => this.#background.delete(ended)
+    const ended: Promise<unknown> = work.then(forget, forget)
+    this.#background.add(ended)
+    return ended
+  }
+
+  /** Abandons a running compaction, and closes the file. Every `Reading` must have ended. */
   async close(): Promise<void> {
+    this.#isClosed = true
+    while (this.#background.size > 0) await Promise.all(this.#background)
     await runInWriter(async () => ({ type: 'close', file: fileOptions(this.#path) }))
     await this.#opened?.root.close()
+  }
+}
+
+/** Closes a file that a compaction has replaced, once its last reader has ended. That frees its space. */
+async function retire(old: OpenFile, handle: FileHandle): Promise<void> {
+  await Promise.all(old.readings)
+  try {
+    await releaseSpace(handle)
+  } finally {
+    await old.close()
+    await handle.close()
   }
 }
 

@@ -11,6 +11,14 @@ import type * as Os from 'node:os'
 import type * as Threads from 'node:worker_threads'
 import { Worker } from 'node:worker_threads'
 import type * as Lmdb from 'lmdb'
+import {
+  beginCopy,
+  type CopyProgress,
+  type FileCopy,
+  type RawDatabase,
+  type RawFile,
+  type RowChange,
+} from './file-copy.ts'
 import { DATABASES } from './prepared-writes.ts'
 
 /** The options of a store's file. The library shares an open file between threads. */
@@ -26,6 +34,17 @@ type Job =
       readonly chunks: readonly Uint8Array<ArrayBuffer>[]
     }
   | { readonly type: 'close'; readonly file: FileOptions }
+  // The jobs of a compaction: begin a `FileCopy`, do one step of it, write to it alone from now on, close it.
+  | {
+      readonly type: 'begin-copy'
+      readonly file: FileOptions
+      readonly target: FileOptions
+      readonly stepBytes: number
+    }
+  | { readonly type: 'copy' | 'adopt-copy' | 'drop-copy'; readonly file: FileOptions }
+
+/** Runs a job in the thread. Only the job `copy` has a result. */
+export type RunJob = (job: Job) => Promise<CopyProgress | null>
 
 interface WorkerData {
   readonly names: readonly string[]
@@ -49,31 +68,33 @@ export const isStoreWriting = (): boolean => openJobs > 0
  * fire together, do not all encode in one iteration. A write is one transaction, and is durable when this
  * resolves.
  */
-export function runInWriter(prepare: () => Promise<Job>): Promise<void> {
+export const runInWriter = (prepare: () => Promise<Job>): Promise<CopyProgress | null> =>
+  withWriter(async (run) => run(await prepare()))
+
+/** Calls `work` after all earlier jobs have finished. Until it ends, the thread runs only its jobs. */
+export function withWriter<Result>(work: (run: RunJob) => Promise<Result>): Promise<Result> {
   openJobs++
-  const done = lastJob
-    .then(prepare)
-    .then(handOver)
-    .finally(() => openJobs--)
+  const done = lastJob.then(() => work(handOver)).finally(() => openJobs--)
   lastJob = done.catch(() => {}) // the caller gets the error through `done`
   return done
 }
 
-async function handOver(job: Job): Promise<void> {
+async function handOver(job: Job): Promise<CopyProgress | null> {
   worker ??= startWorker()
   const thread = worker
   thread.ref()
   Atomics.store(busy, 0, 1)
   thread.postMessage(job, job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : [])
-  const [error] = await once(thread, 'message').finally(() => thread.unref())
-  if (error !== null) throw error
+  const [result] = await once(thread, 'message').finally(() => thread.unref())
+  if (typeof result === 'string') throw new Error(result)
+  return result
 }
 
 function startWorker(): Worker {
   const lmdb = JSON.stringify(createRequire(import.meta.url).resolve('lmdb'))
   const parts = `require('node:worker_threads'), require(${lmdb}), require('node:os')`
   // Start the thread from a function's source text, so that a bundle needs no separate worker file.
-  const source = `(${serveJobs})(${parts}, ${writeChunks})`
+  const source = `(${serveJobs})(${parts}, ${writeChunks}, ${beginCopy})`
   const workerData: WorkerData = { names: DATABASES, busy }
   process.on('exit', awaitJob)
   return new Worker(source, { eval: true, execArgv: [], workerData }).on('error', () => {
@@ -90,37 +111,36 @@ function awaitJob(): void {
   if (Atomics.wait(busy, 0, 1, EXIT_MS) === 'timed-out') process.kill(process.pid, 'SIGKILL')
 }
 
-type Database = Lmdb.Database<Uint8Array, Buffer>
-
 /**
  * Carries out prepared writes within a transaction. `PreparedWrites` describes their layout. It runs in the
  * writing thread, so it must use nothing else of this file.
  *
  * @param databases - those of `DATABASES`, opened with binary keys.
+ * @param changes - if given, it gets every row that is put or removed.
  */
 export function writeChunks(
-  databases: readonly Database[],
+  databases: readonly RawDatabase[],
   chunks: readonly Uint8Array<ArrayBuffer>[],
+  changes?: RowChange[],
 ): void {
-  const tails = databases.at(-1) as Database
+  const tails = databases.at(-1) as RawDatabase
   for (const { buffer, length } of chunks) {
     const chunk = Buffer.from(buffer, 0, length)
     for (let at = 0; at < length; ) {
       const kind = chunk.readUInt8(at)
-      const database = databases[kind & 0x7f] as Database
+      const database = databases[kind & 0x7f] as RawDatabase
       const valueAt = at + 7 + chunk.readUInt16LE(at + 1)
       const valueBytes = chunk.readInt32LE(at + 3)
       const key = chunk.subarray(at + 7, valueAt)
       at = valueAt + Math.max(valueBytes, 0)
-      const value = chunk.subarray(valueAt, at)
-      if (valueBytes < 0) database.removeSync(key)
-      else if (kind < 0x80) database.putSync(key, value)
-      else {
+      let value = valueBytes < 0 ? null : chunk.subarray(valueAt, at)
+      if (value !== null && kind >= 0x80) {
         const [next] = tails.getKeys({ start: value, limit: 1 })
-        if (next !== undefined && value.equals(next.subarray(0, valueBytes)))
-          database.putSync(key, Buffer.alloc(0))
-        else database.removeSync(key)
+        value = next !== undefined && value.equals(next.subarray(0, valueBytes)) ? Buffer.alloc(0) : null
       }
+      if (value === null) database.removeSync(key)
+      else database.putSync(key, value)
+      changes?.push({ database: kind & 0x7f, key, value })
     }
   }
 }
@@ -134,10 +154,13 @@ function serveJobs(
   lmdb: typeof Lmdb,
   os: typeof Os,
   write: typeof writeChunks,
+  copy: typeof beginCopy,
 ): void {
   const port = threads.parentPort as Threads.MessagePort
   const { names, busy }: WorkerData = threads.workerData
-  const files = new Map<string, { root: Lmdb.RootDatabase; databases: Database[] }>()
+  const files = new Map<string, RawFile>()
+  /** The copies of running compactions, by the path of their source. */
+  const copies = new Map<string, FileCopy>()
   try {
     // On other systems this would change the priority of the whole process. A nice value of +5 still leaves
     // the thread a quarter of a busy core.
@@ -146,35 +169,69 @@ function serveJobs(
     // A sandbox may forbid changing the priority. The thread then keeps its normal priority.
   }
 
-  function open(file: FileOptions) {
+  function open(file: FileOptions): RawFile {
     const root = lmdb.open(file)
-    const databases = names.map((name): Database => root.openDB({ name, keyEncoding: 'binary' }))
-    files.set(file.path, { root, databases })
-    return { root, databases }
+    return { root, databases: names.map((name): RawDatabase => root.openDB({ name, keyEncoding: 'binary' })) }
   }
 
-  function run(job: Job): void {
-    if (job.type === 'close') {
-      void files.get(job.file.path)?.root.close()
-      files.delete(job.file.path)
-      return
+  function opened(file: FileOptions): RawFile {
+    const found = files.get(file.path) ?? open(file)
+    files.set(file.path, found)
+    return found
+  }
+
+  function copyOf({ path }: FileOptions): FileCopy {
+    const found = copies.get(path)
+    if (found === undefined) throw new Error('the writer thread has lost the copy')
+    return found
+  }
+
+  function run(job: Job): CopyProgress | null {
+    const { path } = job.file
+    switch (job.type) {
+      case 'write': {
+        const { root, databases } = opened(job.file)
+        const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
+        root.transactionSync(() => {
+          if (job.clears) for (const database of databases) database.clearSync()
+          write(databases, job.chunks, changes)
+        })
+        if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
+        return null
+      }
+      case 'close':
+        void files.get(path)?.root.close()
+        files.delete(path)
+        return null
+      case 'begin-copy':
+        copies.set(path, copy(opened(job.file), open(job.target), job.stepBytes))
+        return null
+      case 'copy':
+        return copyOf(job.file).step()
+      case 'adopt-copy': {
+        const { target } = copyOf(job.file)
+        void files.get(path)?.root.close()
+        files.set(path, target)
+        copies.delete(path)
+        return null
+      }
+      case 'drop-copy':
+        void copies.get(path)?.target.root.close()
+        copies.delete(path)
+        return null
     }
-    const { root, databases } = files.get(job.file.path) ?? open(job.file)
-    root.transactionSync(() => {
-      if (job.clears) for (const database of databases) database.clearSync()
-      write(databases, job.chunks)
-    })
   }
 
   port.on('message', (job: Job) => {
-    let failure: Error | null = null
+    /** The job's result, or the message of its error. */
+    let result: CopyProgress | string | null
     try {
-      run(job)
+      result = run(job)
     } catch (error) {
-      failure = new Error(error instanceof Error ? error.message : String(error))
+      result = error instanceof Error ? error.message : String(error)
     }
     Atomics.store(busy, 0, 0)
     Atomics.notify(busy, 0)
-    port.postMessage(failure)
+    port.postMessage(result)
   })
 }

@@ -31,6 +31,14 @@ const replica = replicaFields({
   role: 'head',
   commit: 41,
   dirty: 2,
+  file: {
+    bytes: 4096,
+    freeBytes: 1024,
+    freeShare: 0.25,
+    compactions: 0,
+    compactedShare: null,
+    compactionProblem: null,
+  },
   successor: { server: 'n2', lag: 2, hopMs: 1.5 },
   counters: { writes: 43, localReads: 10, versionQueries: 2, versionQueryReads: 5 },
 })

@@ -1,0 +1,152 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { ServerRegistration } from '../../protocol/cluster.ts'
+import { incarnationPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import {
+  type CompactionReport,
+  compactionOrderPrefix,
+  compactionReportFromJson,
+} from '../../runtime/compaction-znodes.ts'
+import { sizeText } from '../../runtime/number-text.ts'
+import { toDuration } from '../arguments.ts'
+import { type ClusterTree, chainNamed, knownServers, readClusterTree } from '../cluster-tree.ts'
+import { command } from '../command.ts'
+import { ensembleOptions, withEnsemble } from '../ensemble.ts'
+import { text } from '../option-kinds.ts'
+import { exitAfter, fail, interrupted, msText, note, say, sayJson } from '../output.ts'
+import { jsonOption } from '../store.ts'
+import { unlessAbsent } from '../znodes.ts'
+
+/** The store of one chain at one server. */
+interface Store {
+  readonly chain: string
+  readonly server: string
+}
+
+type Outcome = Extract<CompactionReport, { state: 'done' | 'failed' }>
+
+const LOOK_EVERY_MS = 100
+/** A server reports once a second, so a shorter `--timeout` would not be fair to it. */
+const ANSWER_MS_MIN = 3000
+
+export const compactCommand = command({
+  command: 'compact',
+  describe: 'Give the free space in the files of the stores back to the disks, while they serve',
+  options: {
+    chain: text('Only the stores of this chain, such as c0'),
+    server: text('Only the stores of this server, such as n1'),
+    ...jsonOption,
+    ...ensembleOptions,
+  },
+  examples: {
+    '$0 compact': 'every store, one after another',
+    '$0 compact --chain c0': 'the members of one chain',
+    '$0 compact --server n2': 'the stores on one disk',
+  },
+  epilogue: [
+    'A server copies the data of a store into a new file, so its disk needs room for that data. Reads and writes go on meanwhile.',
+    '`catenary status` shows the size of each file, and how much of it is free. Servers also compact by themselves when most of a file is free, unless `catenary settings --auto-compact off` was given.',
+    'If a store cannot be compacted, the others still are, and the exit status is 1. Ctrl-C cancels, and the store keeps its file.',
+  ].join('\n'),
+  handler: (args) =>
+    withEnsemble({ ...args, endless: true }, async (client) => {
+      const patienceMs = Math.max(toDuration(args.timeout, '--timeout'), ANSWER_MS_MIN)
+      const stores = storesOf(await readClusterTree(client), args)
+      void interrupted().then(async (signal) => {
+        note('cancelled: a store that was not finished keeps its file')
+        await client.close()
+        exitAfter(signal)
+      })
+      await client.ensurePath(PATHS.compactionOrders)
+      const results: (Store & Outcome)[] = []
+      for (const store of stores) {
+        const outcome = await compactStore(client, store, patienceMs)
+        results.push({ ...store, ...outcome })
+        if (outcome.state === 'failed') fail(`${nameOf(store)} was not compacted: ${outcome.reason}`)
+        else if (!args.json) say(`${nameOf(store)}: ${changeText(outcome)} in ${msText(outcome.tookMs)}`)
+      }
+      if (args.json) sayJson({ stores: results })
+      else say(summaryOf(results))
+    }),
+})
+
+const nameOf = ({ chain, server }: Store): string => `${chain} at ${server}`
+
+const changeText = ({ beforeBytes, afterBytes }: { beforeBytes: number; afterBytes: number }): string =>
+  `${sizeText(beforeBytes)} -> ${sizeText(afterBytes)}`
+
+function summaryOf(results: readonly Outcome[]): string {
+  const done = results.filter((result) => result.state === 'done')
+  const beforeBytes = done.reduce((sum, one) => sum + one.beforeBytes, 0)
+  const afterBytes = done.reduce((sum, one) => sum + one.afterBytes, 0)
+  const change = done.length === 0 ? '' : `: ${changeText({ beforeBytes, afterBytes })}`
+  return `${done.length} of ${results.length} stores compacted${change}`
+}
+
+/**
+ * Lists the stores of each chain: those of its members, and those that other servers have kept.
+ * @throws if the options select none.
+ */
+function storesOf(
+  tree: ClusterTree,
+  only: { chain: string | undefined; server: string | undefined },
+): Store[] {
+  if (only.server !== undefined && !tree.servers.has(only.server))
+    throw new Error(`no server ${only.server} is registered; ${knownServers(tree)}`)
+  const chains = only.chain === undefined ? tree.chains : [chainNamed(tree, only.chain)]
+  const stores = chains.flatMap(({ chain, config }) => {
+    const keeps = ({ bytes = {} }: ServerRegistration) => Object.hasOwn(bytes, chain)
+    const holders = [...(config?.members ?? []), ...[...tree.servers.values()].filter(keeps)]
+    return [...new Set(holders.map(({ server }) => server))].map((server) => ({ chain, server }))
+  })
+  const selected = stores.filter(({ server }) => server === (only.server ?? server))
+  if (selected.length > 0) return selected
+  throw new Error(`${only.server ?? 'the cluster'} has no store of ${only.chain ?? 'any chain'}`)
+}
+
+/** Orders the compaction of one store, and shows its progress until it has ended. */
+async function compactStore(client: CoordinatorClient, store: Store, patienceMs: number): Promise<Outcome> {
+  const registration = (await readClusterTree(client)).servers.get(store.server)
+  if (registration === undefined) return { state: 'failed', reason: `${store.server} does not run` }
+  const path = await client.create(compactionOrderPrefix(store), null, { ephemeral: true, sequential: true })
+  const begunMs = performance.now()
+  let [told, heardMs] = ['', begunMs]
+  for (; ; await sleep(LOOK_EVERY_MS)) {
+    const report = await reportOf(client, path, registration)
+    if (report === null) {
+      if (performance.now() - heardMs < patienceMs) continue
+      const who = client.state === 'connected' ? store.server : 'a majority of the coordinators'
+      void client.delete(path).catch(() => {}) // the order also ends with our session
+      return { state: 'failed', reason: `${who} has not answered in ${msText(patienceMs)}` }
+    }
+    heardMs = performance.now()
+    if (report.state === 'done' || report.state === 'failed') {
+      await client.delete(path).catch(() => {}) // the order also ends with our session
+      return report
+    }
+    const now = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
+    if (now !== told) note(`${new Date().toISOString()}  ${nameOf(store)}: ${now}`)
+    told = now
+  }
+}
+
+/** Reads how far an order is. Returns null if the server has not answered yet, or no coordinator answers. */
+async function reportOf(
+  client: CoordinatorClient,
+  path: string,
+  { server, incarnation }: ServerRegistration,
+): Promise<CompactionReport | null> {
+  try {
+    const isAlive = (await client.exists(incarnationPath(server, incarnation))) !== null
+    const order = await unlessAbsent(client.getData(path))
+    if (order === null)
+      return { state: 'failed', reason: 'the order has ended with our session, or was deleted; repeat' }
+    const report = compactionReportFromJson(new TextDecoder().decode(order.data))
+    if (isAlive || report?.state === 'done') return report
+    return { state: 'failed', reason: `${server} has stopped, or has lost the coordinators` }
+  } catch (error) {
+    if (isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED')) return null
+    throw error
+  }
+}

@@ -1,0 +1,35 @@
+/**
+ * The znodes through which stores are compacted. All are ephemeral, so a process that dies leaves nothing.
+ *
+ * - An *order* asks one server to compact its store of one chain. `catenary compact` creates it, and deletes
+ *   it at the end or to cancel. The server writes its `CompactionReport` into it.
+ * - The *lock* of a chain names the one server that compacts its store of that chain now.
+ */
+import * as v from 'valibot'
+import { asChainId, type ChainId } from '../protocol/ids.ts'
+import { count, type Parsed, parseJson } from '../protocol/json.ts'
+import { PATHS } from './cluster-znodes.ts'
+
+export type CompactionReport = Parsed<typeof reportSchema>
+const reportSchema = v.variant('state', [
+  v.object({ state: v.literal('waiting'), reason: v.string() }),
+  v.object({ state: v.literal('copying'), percent: count }),
+  v.object({ state: v.literal('done'), beforeBytes: count, afterBytes: count, tookMs: count }),
+  v.object({ state: v.literal('failed'), reason: v.string() }),
+])
+
+/** Parses the content of an order. Returns null until the server has answered. */
+export const compactionReportFromJson = (json: string): CompactionReport | null =>
+  parseJson(reportSchema, json)
+
+export const compactionLockPath = (chain: string) => `${PATHS.compactionLocks}/${chain}`
+
+/** Returns the path of an order without its sequence number. */
+export const compactionOrderPrefix = (store: { readonly server: string; readonly chain: string }) =>
+  `${PATHS.compactionOrders}/${store.server}:${store.chain}:`
+
+/** Returns the chain that the order with this name is about, or null if it is not for this server. */
+export function chainOfOrder(name: string, server: string): ChainId | null {
+  const [to, chain] = name.split(':')
+  return to === server && chain !== undefined ? asChainId(chain) : null
+}

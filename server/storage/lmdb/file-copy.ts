@@ -1,0 +1,130 @@
+/**
+ * Copies a store's file row by row into a new one, while batches are still written. The writer thread does
+ * both, in turns. A *cursor* divides the rows:
+ *
+ * - The copy has exactly the rows up to the cursor. A batch that changes such a row changes it in both files.
+ * - A row after the cursor is copied later, as it is then.
+ *
+ * So no write waits for the end of the copy, and no read transaction stays open. Once the cursor has passed
+ * the last row, the files are equal after every batch.
+ *
+ * LMDB has a compacting copy of its own. It would hold back all batches until it ends, cannot be stopped, and
+ * keeps half-empty pages as they are.
+ */
+import type * as Lmdb from 'lmdb'
+
+export type RawDatabase = Lmdb.Database<Uint8Array, Buffer>
+
+/** A file as the writer thread has opened it. `databases` are those of `DATABASES`, with binary keys. */
+export interface RawFile {
+  readonly root: Lmdb.RootDatabase
+  readonly databases: readonly RawDatabase[]
+}
+
+/** A put, or a removal if `value` is null. `database` is an index in `DATABASES`. */
+export interface RowChange {
+  readonly database: number
+  readonly key: Buffer
+  readonly value: Uint8Array | null
+}
+
+export interface CopyProgress {
+  /** The share of the rows that the copy has, from 0 to 1. */
+  readonly share: number
+  readonly isComplete: boolean
+}
+
+export interface FileCopy {
+  readonly target: RawFile
+  /**
+   * Copies the next rows in one durable transaction.
+   * @throws if the copy cannot be written, or has missed a batch.
+   */
+  step(): CopyProgress
+  /**
+   * Repeats a batch that the source has committed. A failure is kept for `step`, because the store is well.
+   */
+  follow(changes: readonly RowChange[], clears: boolean): void
+}
+
+/**
+ * Begins a copy into an empty file. The writer thread is started from this function's source text, so the
+ * function must not refer to anything else in this file.
+ */
+export function beginCopy(source: RawFile, target: RawFile, stepBytes: number): FileCopy {
+  /** The most that one step copies, as a multiple of `stepBytes`. */
+  const STEPS_AT_ONCE_MAX = 16
+  let cursor: { readonly database: number; readonly key: Buffer | null } = { database: 0, key: null }
+  /** What batches have put after the cursor since the last step. The next step must outrun it. */
+  let addedBytes = 0
+  let failure: unknown = null
+
+  function isCopied({ database, key }: RowChange): boolean {
+    if (database !== cursor.database) return database < cursor.database
+    return cursor.key !== null && key.compare(cursor.key) <= 0
+  }
+
+  function write(changes: readonly RowChange[], how: { clears: boolean; append: boolean }): void {
+    target.root.transactionSync(() => {
+      if (how.clears) for (const database of target.databases) database.clearSync()
+      for (const { database, key, value } of changes) {
+        const to = target.databases[database] as RawDatabase
+        if (value === null) to.removeSync(key)
+        else to.putSync(key, value, { append: how.append })
+      }
+    })
+  }
+
+  /** Reads rows after the cursor, and moves the cursor past them. */
+  function nextRows(bytesMax: number): RowChange[] {
+    const rows: RowChange[] = []
+    let bytes = 0
+    for (; cursor.database < source.databases.length; cursor = { database: cursor.database + 1, key: null }) {
+      const { database, key: start } = cursor
+      const range = start === null ? {} : { start, exclusiveStart: true }
+      for (const row of (source.databases[database] as RawDatabase).getRange(range)) {
+        const key = Buffer.from(row.key)
+        rows.push({ database, key, value: row.value })
+        bytes += key.length + row.value.length
+        if (bytes < bytesMax) continue
+        cursor = { database, key }
+        return rows
+      }
+    }
+    return rows
+  }
+
+  function rowCountOf({ root, databases }: RawFile): number {
+    const counts = databases.map((database) => (database.getStats() as { entryCount: number }).entryCount)
+    root.resetReadTxn() // an open read transaction would be stale at the next step, and pin freed pages
+    return counts.reduce((sum, count) => sum + count, 0)
+  }
+
+  function step(): CopyProgress {
+    if (failure !== null) throw failure
+    const rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes))
+    addedBytes = 0
+    const all = rowCountOf(source)
+    if (rows.length > 0) write(rows, { clears: false, append: true })
+    const copied = rowCountOf(target)
+    const isComplete = cursor.database === source.databases.length
+    if (isComplete && copied !== all) throw new Error(`the copy has ${copied} rows instead of ${all}`)
+    return { share: copied / Math.max(all, 1), isComplete }
+  }
+
+  function follow(changes: readonly RowChange[], clears: boolean): void {
+    if (failure !== null) return
+    const copied: RowChange[] = []
+    for (const change of changes) {
+      if (isCopied(change)) copied.push(change)
+      else addedBytes += change.key.length + (change.value?.length ?? 0)
+    }
+    try {
+      if (clears || copied.length > 0) write(copied, { clears, append: false })
+    } catch (error) {
+      failure = error
+    }
+  }
+
+  return { target, step, follow }
+}

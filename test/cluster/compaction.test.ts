@@ -1,0 +1,136 @@
+/**
+ * The files of stores shrink after deletions, by `catenary compact` and by themselves, while clients work.
+ */
+import { existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import type { Client } from '../../client/index.ts'
+import { PATHS } from '../../runtime/cluster-znodes.ts'
+import { compactionLockPath } from '../../runtime/compaction-znodes.ts'
+import { catenary, type Ended } from '../cli/run-catenary.ts'
+import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
+import { ClusterLoad } from '../support/cluster-load.ts'
+import { startNatsServer } from '../support/nats-server.ts'
+
+const MIB = 1024 * 1024
+const KEYS = 400
+const VALUE = 'v'.repeat(100_000)
+const OPTIONS = { timeout: STORY_TIMEOUT_MS }
+
+const run = ({ cluster }: TestCluster, ...words: string[]): Promise<Ended> =>
+  catenary(words, {
+    env: {
+      CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
+      CATENARY_SERVERS: cluster.clientServers.join(),
+    },
+  })
+
+/** The files of a chain at all servers that answer. */
+async function filesOf(client: Client, chain = 'c0') {
+  const replicas = (await client.status()).flatMap(({ status }) => status?.replicas ?? [])
+  return replicas.flatMap((replica) => (replica.chain === chain ? (replica.file ?? []) : []))
+}
+
+/** Calls `work` with the number of each key, twenty at a time. */
+async function eachKey(work: (i: number) => unknown): Promise<void> {
+  for (let i = 0; i < KEYS; i += 20) await Promise.all(Array.from({ length: 20 }, (_, n) => work(i + n)))
+}
+
+async function fill(client: Client): Promise<void> {
+  await eachKey((i) => client.put(`large:${i}`, VALUE))
+  await until('the files have the data', async () =>
+    (await client.status()).every(({ status }) =>
+      status?.replicas.every((one) => one.storeBacklogBytes === 0),
+    ),
+  )
+}
+
+/** Deletes three of four keys. */
+async function thin(client: Client): Promise<void> {
+  await eachKey((i) => i % 4 !== 0 && client.delete(`large:${i}`))
+}
+
+async function expectKept(client: Client): Promise<void> {
+  for (let i = 0; i < KEYS; i += 4) expect((await client.get(`large:${i}`))?.text() === VALUE).toBe(true)
+}
+
+test('`catenary compact` shrinks each member under load, and waits for the lock of the chain', OPTIONS, () =>
+  withCluster({ coordinators: 1 }, async (testing) => {
+    const [client, tree] = [await testing.connect(), testing.coordinator()]
+    expect((await run(testing, 'settings', '--auto-compact', 'off')).stdout).toMatch(/auto-compact +│ off/)
+    await fill(client)
+    await thin(client)
+    await until('most is free', async () => (await filesOf(client)).every((file) => file.freeShare > 0.7))
+    expect((await run(testing, 'status')).stdout).toMatch(/│ \d\d\.\d MiB │ 7\d % │/)
+    const epoch = (await testing.cluster.chain())?.epoch
+    const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
+
+    await tree.ensurePath(PATHS.compactionLocks)
+    await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
+    const compacting = run(testing, 'compact', '--json')
+    await until('a server waits', async () => {
+      const [order] = await tree.getChildren(PATHS.compactionOrders).catch(() => [])
+      if (order === undefined) return false
+      const { data } = await tree.getData(`${PATHS.compactionOrders}/${order}`)
+      return Buffer.from(data).includes('n9 is compacting its store of c0')
+    })
+    await tree.delete(compactionLockPath('c0'))
+    const { status, stdout, stderr } = await compacting
+    expect(status, stderr).toBe(0)
+    expect(JSON.parse(stdout).stores).toMatchObject(new Array(3).fill({ chain: 'c0', state: 'done' }))
+    for (const file of await filesOf(client)) expect(file.bytes).toBeLessThan(16 * MIB)
+    await load.progress()
+    await load.stop()
+    await load.verify()
+    await expectKept(client)
+    expect((await testing.cluster.chain())?.epoch).toBe(epoch)
+  }),
+)
+
+test('a chain of one survives kill -9 during a compaction, which needs the secret', OPTIONS, () =>
+  withCluster({ coordinators: 1, servers: 1, replication: 1, secret: 's'.repeat(43) }, async (testing) => {
+    const { cluster } = testing
+    const client = await testing.connect()
+    const secret = ['--secret-file', join(cluster.options.directory, 'cluster.secret')]
+    const directory = join(cluster.dataDirectory('n1'), 'chains', 'c0')
+    await fill(client)
+    expect(await run(testing, 'compact')).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('--secret-file'),
+    })
+    const compacting = run(testing, 'compact', ...secret)
+    await until('the copy has begun', () => existsSync(join(directory, 'compacting')))
+    await cluster.process('n1').kill()
+    cluster.process('n1').start()
+    expect(await compacting).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 has stopped') })
+    await cluster.untilWhole()
+    await until('no copy is left', () => readdirSync(directory).sort().join() === 'data.mdb,lock.mdb')
+    expect((await run(testing, 'compact', ...secret)).stdout).toContain('1 of 1 stores compacted')
+    await expectKept(client)
+  }),
+)
+
+test('the members of a quorum compact by themselves, over NATS', OPTIONS, async () => {
+  const broker = await startNatsServer()
+  await withCluster({ coordinators: 1, protocol: 'raft', transport: broker.url }, async (testing) => {
+    const client = await testing.connect()
+    await fill(client)
+    await thin(client)
+    await until('all have compacted', async () => {
+      const files = await filesOf(client)
+      return files.filter(({ compactions, bytes }) => compactions === 1 && bytes < 16 * MIB).length === 3
+    })
+    await expectKept(client)
+  }).finally(() => broker.dispose())
+})
+
+test('a store shrinks by itself after all its slots have moved away', OPTIONS, () =>
+  withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 2 }, async (testing) => {
+    const client = await testing.connect()
+    await fill(client)
+    expect((await filesOf(client))[0]?.bytes).toBeGreaterThan(17 * MIB)
+    expect((await run(testing, 'slots', 'move', '0-8191', '--to', 'c1', '--wait')).status).toBe(0)
+    await until('c0 is small', async () => ((await filesOf(client))[0]?.bytes ?? MIB) < MIB)
+    await expectKept(client)
+  }),
+)
