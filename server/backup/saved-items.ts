@@ -2,6 +2,7 @@
  * Reads what a backup holds of a chain. A collection is saved as its members, and not as its parts. So a
  * backup does not depend on how collections are stored, and holds nothing that waits for its deletion.
  */
+
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import {
   AREA_END,
@@ -13,7 +14,10 @@ import {
   rootOf,
 } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
+import { listItems } from '../../protocol/list-layout.ts'
+import { PackedMembers } from '../../protocol/packed-members.ts'
 import { rangesHave, type SlotRange, slotOf } from '../../protocol/slots.ts'
+import { storedMembers } from '../../redis/sorted/sorted-set.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 import { ITEMS_BYTES, savedCollection, savedMember } from './format.ts'
 
@@ -58,7 +62,25 @@ function* itemsIn(snapshot: StoreSnapshot, prefix: Key, from: Key | null): Gener
 }
 
 function* membersOf(snapshot: StoreSnapshot, key: Key, root: Root): Generator<Member, void> {
-  const prefix = asKey(partsOf(key, root.born) + MEMBERS[root.type])
-  for (const { key: part, value } of itemsIn(snapshot, prefix, null))
-    yield [root.type === 'list' ? '' : part.slice(prefix.length + POSITION_BYTES), value]
+  const { type, body, counts } = root
+  const parts = partsOf(key, root.born)
+  const part = (suffix: string) => {
+    const wanted = asKey(parts + suffix)
+    const [first] = snapshot.page(null, 1, wanted)
+    return first?.key === wanted ? first.value : null
+  }
+  if (type === 'list') for (const item of listItems(root, part)) yield ['', item]
+  else if (type === 'zset')
+    for (const { name, score } of storedMembers(root, part)) yield [name, Buffer.from(String(score))]
+  else if (body !== undefined) {
+    const packed = new PackedMembers(type, body, counts[0] ?? 0)
+    for (let i = 0; i < packed.size; i++) {
+      const { name, value } = packed.at(i)
+      yield [name, value]
+    }
+  } else {
+    const prefix = asKey(parts + MEMBERS[type])
+    for (const item of itemsIn(snapshot, prefix, null))
+      yield [item.key.slice(prefix.length + POSITION_BYTES), item.value]
+  }
 }

@@ -5,6 +5,7 @@ import { createServer, get } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readBackup, targetOf } from '../../../cli/backup/backup-file.ts'
@@ -12,15 +13,17 @@ import { restoreBackup } from '../../../cli/backup/restore-backup.ts'
 import { SavedParts } from '../../../cli/backup/saved-parts.ts'
 import { takeBackup } from '../../../cli/backup/take-backup.ts'
 import type { ClusterTree } from '../../../cli/cluster-tree.ts'
-import { type Client, connect } from '../../../client/index.ts'
+import { Client } from '../../../client/client.ts'
+import { connect } from '../../../client/index.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { MEMBERS, partsOf, tombstoneOf } from '../../../protocol/collections.ts'
+import { MEMBERS, partsOf, TRIMS, tombstoneOf } from '../../../protocol/collections.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
 import { evenSlotRanges, slotOf } from '../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
 import { backupRoute } from '../../../server/backup/backup-listener.ts'
-import { decodeItems } from '../../../server/backup/format.ts'
+import { decodeItems, memberNameIn } from '../../../server/backup/format.ts'
+import { savedItems } from '../../../server/backup/saved-items.ts'
 import type { DataServer } from '../../../server/data-server.ts'
 import { openDataServer } from '../../../server/process/open-data-server.ts'
 import { runProgram } from '../../support/program-host.ts'
@@ -357,12 +360,20 @@ test('collections come back as they were, in a cluster with other data, other se
       await client.expire(key, { at: LATER })
     }
     await client.put('plain', 'value')
-    const add = "for i = ARGV[1] + 1, ARGV[1] + 200 do redis.call('ZADD', KEYS[1], i / 7, 'm' .. i) end"
-    for (let from = 0; from < 3000; from += 200)
-      await client.script(add, { keys: ['z'], args: [String(from)] })
+    const scored = Array.from({ length: 3000 }, (_, i) => [`${i / 7}`, `m${i}`])
+    await Client.commandsOn(client, 'z').write([['ZADD', ...scored.flat()]], {})
     await client.script("redis.call('ZADD', KEYS[1], '-inf', 'least')", { keys: ['z'] })
     await client.script("redis.call('SADD', KEYS[1], 'a', 'b', '')", { keys: ['s'] })
-    await client.script("for i = 1, 2500 do redis.call('LPUSH', KEYS[1], i) end", { keys: ['l'] })
+    await Client.commandsOn(client, 'l').write(
+      [['LPUSH', ...Array.from({ length: 2500 }, (_, i) => `${i}`)]],
+      {},
+    )
+    await client.script("redis.call('RPUSH', KEYS[1], '', 'a')", { keys: ['small list'] })
+    await client.script("redis.call('RPUSH', KEYS[1], 'a', ARGV[1])", {
+      keys: ['large item'],
+      args: [FILLER],
+    })
+    await client.script("redis.call('ZADD', KEYS[1], 'inf', '', 0.1, 'a')", { keys: ['small zset'] })
     // Delete a large hash and create it again. Its old fields are removed in the background, so they are
     // still in the store when the backup begins.
     await fill('dead', 5000, 'old')
@@ -388,6 +399,54 @@ test('collections come back as they were, in a cluster with other data, other se
     await target.close()
   }
 })
+
+test.each(['list', 'zset'] as const)(
+  'a %s is saved as it was, while a trim is unfinished and the key is written again',
+  async (type) => {
+    const { client, server, close } = await start(`trimmed-${type}`, 'cluster-5', 1)
+    try {
+      const commands = Client.commandsOn(client, 'k')
+      const names = Array.from({ length: 12_000 }, (_, i) =>
+        i % 1000 === 0 ? `${i}${'x'.repeat(3000)}` : `${i}`,
+      )
+      const add = (some: string[]) =>
+        commands.write(
+          [
+            type === 'list'
+              ? ['RPUSH', ...some]
+              : ['ZADD', ...some.flatMap((name) => [`${parseInt(name, 10)}`, name])],
+          ],
+          {},
+        )
+      for (let at = 0; at < names.length; at += 3000) await add(names.slice(at, at + 3000))
+      const store = server.hosted(asChainId('c0'))?.store
+      if (store === undefined) throw new Error('c0 is not hosted')
+      const trimmed = commands.write(
+        [type === 'list' ? ['LTRIM', '11000', '-1'] : ['ZREMRANGEBYRANK', '0', '10999']],
+        {},
+      )
+      // The background work takes several iterations, so this loop cannot miss its record.
+      while (store.scan({ prefix: TRIMS, after: null, limit: 1 }).length === 0) await nextIteration()
+      const snapshot = store.openSnapshot()
+      if (snapshot === null) throw new Error('c0 has no snapshot')
+      await trimmed
+
+      const saved: string[] = []
+      for (const item of savedItems(snapshot, evenSlotRanges(1))) {
+        const name = item && memberNameIn(item)
+        if (item === null || name === null) continue
+        saved.push(type === 'list' ? Buffer.from(item.value).toString() : name)
+        if (saved.length === 10) await add(names.slice(0, 500))
+        if (saved.length === 20) await client.delete('k')
+        if (saved.length === 30) await store.flush()
+      }
+      snapshot.close()
+      expect(saved).toEqual(names.slice(11_000))
+    } finally {
+      await close()
+    }
+  },
+)
 
 test('an old backup brings back no fields that a deleted hash of the same key has left', () => {
   const [key, value, version] = [asKey('h'), Buffer.from('v'), asSeq(9)]
