@@ -138,6 +138,13 @@ export type ProgramAnswer =
   /** One reply for each request. */
   | { readonly type: 'replies'; readonly replies: readonly Uint8Array[] }
 
+interface JoinedReplies {
+  readonly type: 'replies'
+  readonly joined: Uint8Array
+  /** Reply `i` begins at `bounds[i]` in `joined`, and ends at `bounds[i + 1]`. */
+  readonly bounds: readonly number[]
+}
+
 /**
  * The effects of a batch of Redis commands that concern other clients than its sender, such as published
  * messages.
@@ -237,12 +244,29 @@ export function answerBytesOf(result: WriteResult | ReadResult): Uint8Array {
 }
 
 export function decodeAnswer(made: Uint8Array): ProgramAnswer {
+  const answer = joinedAnswerIn(made)
+  if (answer.type !== 'replies') return answer
+  const { joined, bounds } = answer
+  return { type: 'replies', replies: bounds.slice(1).map((end, i) => joined.subarray(bounds[i], end)) }
+}
+
+/**
+ * Decodes an answer, but leaves its replies in one array, because a view of each costs more than its copy.
+ */
+export function joinedAnswerIn(
+  made: Uint8Array,
+): Exclude<ProgramAnswer, { type: 'replies' }> | JoinedReplies {
   const answer = divided(made).rest
   if (answer[0] === KIND.changed) return { type: 'changed' }
-  if (answer[0] === KIND.reply) return { type: 'replies', replies: [answer.subarray(1)] }
+  if (answer[0] === KIND.reply) return { type: 'replies', joined: answer, bounds: [1, answer.length] }
   if (answer[0] !== KIND.replies) return { type: 'refused', reason: answer.subarray(1) }
-  const reader = new FieldReader(answer.subarray(1))
+  const reader = new FieldReader(answer)
+  reader.skip(1)
   const ends = reader.list((from) => from.count())
-  const bytes = reader.bytes()
-  return { type: 'replies', replies: ends.map((end, i) => bytes.subarray(ends[i - 1] ?? 0, end)) }
+  const first = answer.length - reader.count()
+  const bounds = [first]
+  for (const end of ends) bounds.push(first + end)
+  if (first !== reader.at || bounds.some((bound, i) => bound > (bounds[i + 1] ?? answer.length)))
+    throw new CodecError('the replies of a program do not fit its answer')
+  return { type: 'replies', joined: answer, bounds }
 }

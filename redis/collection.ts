@@ -189,7 +189,7 @@ export class Collection {
     if (packed === null) return this.#listParts(listed, reply)
     const { body, size } = packed
     this.#space.spendOnEachByte(body.length)
-    if (listed === 'both' || this.type === 'set') reply.raw(body.subarray(packed.startOf(0)))
+    if (listed === 'both' || this.type === 'set') reply.rawOf(body, packed.startOf(0), body.length)
     else
       for (let i = 0; i < size; i++)
         if (listed === 'names') reply.rawOf(body, packed.startOf(i), packed.nameEndOf(i))

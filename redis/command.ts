@@ -125,6 +125,7 @@ function keysNamed(command: Command, args: Args): Key[] {
   if (command.keys === undefined) return []
   const { first, step } = command.keys
   const last = command.keys.last < 0 ? args.count + command.keys.last : command.keys.last
+  if (first === last && first < args.count) return [keyAt(args, first)] // `push` would reserve room for 17
   const keys: Key[] = []
   for (let i = first; i <= last && i < args.count; i += step) keys.push(keyAt(args, i))
   return keys
@@ -135,7 +136,12 @@ export function fullName({ name, subcommands = [] }: Command, args: Args): strin
   return args.count > 1 && subcommands.includes(args.lower(1)) ? `${name}|${args.lower(1)}` : name
 }
 
-export const keyAt = (args: Args, index: number): Key => asKey(args.area + args.text(index))
+export const keyAt = (args: Args, index: number): Key =>
+  args.leadingKeys[index - 1] ?? asKey(args.area === '' ? args.text(index) : args.area + args.text(index))
+
+/** Whether the keys of a command are its arguments from 1 on, without a gap. */
+export const hasLeadingKeys = ({ keys, keysOf }: Command): boolean =>
+  keysOf === undefined && keys?.first === 1 && keys.step === 1
 
 /** Reads `count` keys, starting at argument `first`. Default: all remaining arguments. */
 export function keysFrom(args: Args, first: number, count = args.count - first): Key[] {

@@ -25,6 +25,8 @@ import { LIMITS } from './settings.ts'
 import type { UnauthenticatedClients } from './unauthenticated.ts'
 
 const QUIT_GRACE_MS = 500
+/** While reads are gathered into a batch, the time slice is checked after this many bytes of them. */
+const UNCHECKED_BYTES = 4096
 const TOO_MANY_OF_USER = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
@@ -230,12 +232,16 @@ export class Connection extends ClientState implements RedisSession {
   }
 
   #loop(reply: ReplyWriter): void {
-    for (;;) {
+    for (let checkAtByte = -1; ; ) {
       if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
       if (reply.length > LIMITS.flushBytes) this.#flush(reply)
-      // The loop continues at the socket's `drain` event.
-      if (this.#socket.writableLength > LIMITS.outputPauseBytes) return
-      if (this.queue.isOver) return this.#rest()
+      // A read that has only joined a batch has cost less than these two checks, and has written nothing.
+      if (!this.pipeline.isGathering || this.#reader.takenBytes > checkAtByte) {
+        checkAtByte = this.#reader.takenBytes + UNCHECKED_BYTES
+        // The loop continues at the socket's `drain` event.
+        if (this.#socket.writableLength > LIMITS.outputPauseBytes) return
+        if (this.queue.isOver) return this.#rest()
+      }
       if (this.pipeline.hasMore) continue
       const args = this.#held ?? this.#next()
       if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
@@ -337,13 +343,14 @@ export class Connection extends ClientState implements RedisSession {
    * Executes a request or passes it to the pipeline. @returns false if it has to wait for earlier requests.
    */
   #take(args: Args, reply: ReplyWriter): boolean {
-    let atOnce = false
+    let admitted: Command | null = null
     try {
       const command = commandOf(args)
       this.listener.admit(this, command, args)
       refuseWhileSubscribed(this, command, args)
-      atOnce = MultiState.isAtOnce(command)
-      if (this.multi.isOpen && !atOnce) return this.#isIdle && this.#queue(command, args, reply)
+      admitted = command
+      if (this.multi.isOpen && !MultiState.isAtOnce(command))
+        return this.#isIdle && this.#queue(command, args, reply)
       const done =
         command.serve === undefined
           ? this.#add(command, args)
@@ -361,6 +368,7 @@ export class Connection extends ClientState implements RedisSession {
         this.kill()
         return true
       }
+      const atOnce = admitted !== null && MultiState.isAtOnce(admitted)
       this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
       return this.#taken(false)
     }

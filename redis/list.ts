@@ -54,13 +54,13 @@ export class List {
     for (let i = 0; i < count; i++) {
       const next = endOfItem(bytes, at)
       if (isLargeAt(bytes, at)) {
-        if (copied < at) reply.raw(bytes.subarray(copied, at))
+        reply.rawOf(bytes, copied, at)
         reply.bulk(items.largeItem(number + i))
         copied = next
       }
       at = next
     }
-    reply.raw(bytes.subarray(copied, at))
+    reply.rawOf(bytes, copied, at)
     return from + count
   }
 

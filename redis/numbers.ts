@@ -3,6 +3,7 @@
 import { MILLIS_MAX } from '../protocol/limits.ts'
 import { NOT_FLOAT, NOT_INTEGER, ReplyError } from './reply-error.ts'
 import type { Args } from './request-reader.ts'
+import { SHORT_DIGITS, shortIntegerIn } from './short-integer.ts'
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/
 const INT64_MIN = -(2n ** 63n)
@@ -34,15 +35,14 @@ export function expiryTime(atWallMs: bigint, command: string): number {
   return Math.min(Number(atWallMs), MILLIS_MAX)
 }
 
-const SHORT_INTEGER = /^(0|-?[1-9]\d{0,14})$/
-
 /**
  * Parses a 64-bit integer as a JavaScript number. Above 2^53 it is inexact, which is good enough for
  * comparisons.
  */
 export function integer(args: Args, index: number): number {
-  const text = args.text(index)
-  return SHORT_INTEGER.test(text) ? Number(text) : Number(int64(args, index))
+  return (
+    shortIntegerIn(args.buffer, args.starts[index] ?? 0, args.ends[index] ?? 0) ?? Number(int64(args, index))
+  )
 }
 
 /** Each digit can match this pattern in only one way. Otherwise a long text would take quadratic time. */
@@ -51,9 +51,9 @@ const FLOAT = /^[+-]?(\d+(\.\d*)?([eE][+-]?\d+)?|\.\d+([eE][+-]?\d+)?|inf(inity)
 /** Returns NaN if the text is not a number. */
 export function toFloat(text: string): number {
   if (!FLOAT.test(text)) return Number.NaN
-  const infinite = /^([+-]?)inf/i.exec(text)
-  if (infinite !== null) return infinite[1] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
-  return Number(text)
+  const number = Number(text)
+  if (!Number.isNaN(number) || !/inf/i.test(text)) return number
+  return text.startsWith('-') ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
 }
 
 /**
@@ -143,8 +143,34 @@ export const textOf = (bytes: Uint8Array): string =>
 
 /** Prints a number as `%.17g` does, for instance `3`, `0.10000000000000001` or `1e+20`. */
 export function printNumber(number: number, precision = 17): string {
-  if (Number.isInteger(number) && Math.abs(number) < 1e14 && Math.abs(number) < 10 ** precision)
-    return Object.is(number, -0) ? '-0' : String(number)
+  if (Object.is(number, -0)) return '-0'
+  if (precision >= SHORT_DIGITS && isShort(number)) return String(number)
+  return printFixed(number, precision) ?? printAny(number, precision)
+}
+
+/** Whether a number has at most 15 digits when it is written out exactly, as 1500 and 0.25 have. */
+const isShort = (number: number): boolean =>
+  Number.isInteger(number)
+    ? Math.abs(number) < 1e15
+    : Number.isInteger(number * 256) && Math.abs(number) < 1e7
+
+/** Prints most numbers quickly. Returns null if the number needs an exponent, or its rounding is a tie. */
+function printFixed(number: number, precision: number): string | null {
+  if (!Number.isFinite(number) || Math.abs(number) < 1e-4) return null
+  const text = number.toPrecision(precision)
+  if (text.includes('e')) return null
+  const point = text.indexOf('.')
+  const decimals = point < 0 ? 0 : text.length - point - 1
+  // An odd multiple of 2^-n has exactly n decimals, and the last one is 5.
+  if ((Math.abs(number) * 2 ** (decimals + 1)) % 2 === 1) return null
+  if (point < 0) return text
+  let end = text.length
+  while (text[end - 1] === '0') end--
+  return text.slice(0, end === point + 1 ? point : end)
+}
+
+function printAny(number: number, precision: number): string {
+  if (number === 0) return '0'
   // A NaN that the CPU produces has its sign bit set, so C prints `-nan`.
   if (Number.isNaN(number)) return '-nan'
   if (!Number.isFinite(number)) return number < 0 ? '-inf' : 'inf'

@@ -6,8 +6,8 @@
  */
 import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../protocol/commands.ts'
 import { asMillis, type Key, NO_SEQ, type Seq } from '../protocol/ids.ts'
-import { answerBytesOf, decodeAnswer, effectsIn, type Watched } from '../protocol/programs.ts'
-import type { Command, Request } from './command.ts'
+import { answerBytesOf, effectsIn, joinedAnswerIn, type Watched } from '../protocol/programs.ts'
+import { type Command, hasLeadingKeys, type Request } from './command.ts'
 import { readSetOptions } from './commands/set-options.ts'
 import { showValue } from './commands/strings.ts'
 import { Program, runProgram } from './program.ts'
@@ -48,11 +48,12 @@ const NO_ARGUMENTS = new Args()
  * Copies a read request so that it can be sent later. A GET needs only its key, so its arguments are not
  * copied.
  */
-export const keptRead = (command: Command, args: Args, keys: readonly Key[]): KeyedRequest => ({
-  command,
-  args: command.name === 'get' ? NO_ARGUMENTS : args.keep(),
-  keys,
-})
+export function keptRead(command: Command, given: Args, keys: readonly Key[]): KeyedRequest {
+  if (command.name === 'get') return { command, args: NO_ARGUMENTS, keys }
+  const args = given.share()
+  if (hasLeadingKeys(command)) args.leadingKeys = keys
+  return { command, args, keys }
+}
 
 export function readOf(work: Work, session: RedisSession): ReadCommand {
   const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
@@ -140,11 +141,13 @@ const showNull = (_: number, reply: ReplyWriter): void => reply.null()
 const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
 
 function outcomeOfProgram(bytes: Uint8Array, at: Seq): Outcome {
-  const answer = decodeAnswer(bytes)
+  const answer = joinedAnswerIn(bytes)
   if (answer.type === 'changed') return answer
   if (answer.type === 'refused')
     return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
   const { messages, read, changed } = effectsIn(bytes)
-  const show = (index: number, reply: ReplyWriter) => reply.relay(answer.replies[index])
-  return { type: 'done', count: answer.replies.length, at, messages, read, changed, show }
+  const { joined, bounds } = answer
+  const show = (index: number, reply: ReplyWriter) =>
+    reply.relay(joined, bounds[index] ?? 0, bounds[index + 1] ?? 0)
+  return { type: 'done', count: bounds.length - 1, at, messages, read, changed, show }
 }

@@ -101,6 +101,11 @@ export class Pipeline {
     return this.#growing === null && this.#batches.length === 0
   }
 
+  /** Whether the last request was a read that further reads may join. */
+  get isGathering(): boolean {
+    return this.#growing !== null
+  }
+
   /** Whether `advance` has more to do. */
   get hasMore(): boolean {
     const first = this.#batches[0]

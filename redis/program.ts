@@ -75,7 +75,8 @@ export class Program implements Call {
     options: ProgramOptions = {},
   ) {
     const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
-    this.keys = keys.length < 2 ? keys : [...new Set(keys)]
+    // Repeated keys do no harm, but count toward the limit on the keys of one command.
+    this.keys = keys.length <= LIMITS.readKeysMax ? keys : [...new Set(keys)]
     this.requests = completedAll(given, listener.host.scripts)
     this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
     this.user = principal

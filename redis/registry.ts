@@ -55,8 +55,32 @@ export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
     ...ACL_COMMANDS,
     ...CLUSTER_COMMANDS,
     ...COMMAND_COMMANDS,
-  ].map((command) => [command.name, command]),
+  ].map((command) => [command.name, inOneShape(command)]),
 )
+
+/**
+ * Copies a command into an object that has all fields, in a fixed order. Node.js then gives all commands one
+ * hidden class, and the code that every request passes reads their fields much faster.
+ */
+function inOneShape(command: SessionCommand): SessionCommand {
+  const blank: Record<keyof SessionCommand, unknown> = {
+    name: undefined,
+    arity: undefined,
+    flags: undefined,
+    keys: undefined,
+    keysOf: undefined,
+    group: undefined,
+    summary: undefined,
+    subcommands: undefined,
+    run: undefined,
+    steps: undefined,
+    remember: undefined,
+    complete: undefined,
+    serve: undefined,
+    isQueued: undefined,
+  }
+  return Object.assign(blank, command)
+}
 
 /** Commands by a hash of their name. Hashing the name's bytes is cheaper than converting them to a string. */
 const byHash = new Map<number, SessionCommand>()

@@ -6,9 +6,14 @@ const FIRST_BYTES = 64 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
 /** The maximum length of an error message, which may quote the client's input. */
 const ERROR_BYTES_MAX = 128 * 1024
-const SHORT_BYTES = 64
-const SHORT_TEXT_BYTES = 24
+/** Up to these lengths, a loop copies faster than a native call. A part of an array also needs a view. */
+const SHORT_BYTES = 16
+const SHORT_PART_BYTES = 64
+const SHORT_TEXT_BYTES = 32
+/** Room for a header line with any number, and for the CRLF that ends a bulk string. */
+const HEAD_BYTES_MAX = 32
 const [CR, LF, DOLLAR, COLON, STAR, ZERO, MINUS, UNDERSCORE] = [13, 10, 36, 58, 42, 48, 45, 95]
+const [COMMA, PERCENT, TILDE] = [44, 37, 126]
 
 type Field = string | number | readonly string[]
 
@@ -62,28 +67,25 @@ export class ReplyWriter {
   }
 
   #room(bytes: number): void {
-    const needed = this.#length + bytes
-    if (needed <= this.#buffer.length) return
+    if (this.#length + bytes > this.#buffer.length) this.#grow(this.#length + bytes)
+  }
+
+  #grow(needed: number): void {
     if (needed > this.#bytesMax) throw new ReplyTooLong(this.#bytesMax)
     const larger = Buffer.allocUnsafeSlow(Math.min(this.#bytesMax, Math.max(needed, 2 * this.#buffer.length)))
     this.#buffer.copy(larger, 0, 0, this.#length)
     this.#buffer = larger
   }
 
+  /** Copies bytes that are RESP already. */
   raw(bytes: Uint8Array): void {
-    this.#room(bytes.length)
-    this.#buffer.set(bytes, this.#length)
-    this.#length += bytes.length
+    this.rawOf(bytes, 0, bytes.length)
   }
 
   /** Does the same as `raw` for a range of the bytes. */
   rawOf(bytes: Uint8Array, start: number, end: number): void {
-    if (end - start > SHORT_BYTES) return this.raw(bytes.subarray(start, end))
     this.#room(end - start)
-    const buffer = this.#buffer
-    let at = this.#length
-    for (let i = start; i < end; i++) buffer[at++] = bytes[i] as number
-    this.#length = at
+    this.#length = copy(this.#buffer, this.#length, bytes, start, end)
   }
 
   /**
@@ -91,36 +93,21 @@ export class ReplyWriter {
    * @throws {ReplyError} the reply is an error. It is thrown so that the caller can count it in the
    * statistics.
    */
-  relay(made: Uint8Array | undefined): void {
-    if (made?.[0] === MINUS) throw new ReplyError(textOf(made.subarray(1, -2)))
-    if (made !== undefined) this.raw(made)
+  relay(made: Uint8Array, start = 0, end = made.length): void {
+    if (start < end && made[start] === MINUS) throw new ReplyError(textOf(made.subarray(start + 1, end - 2)))
+    this.rawOf(made, start, end)
   }
 
   /** Writes text in which each character stands for one byte. */
   #latin(text: string): void {
-    const { length } = text
-    this.#room(length)
-    const [buffer, at] = [this.#buffer, this.#length]
-    // For a few bytes, a loop is faster than a native call.
-    if (length <= SHORT_TEXT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
-    else buffer.write(text, at, 'latin1')
-    this.#length += length
+    this.#room(text.length)
+    this.#length = copyText(this.#buffer, this.#length, text)
   }
 
   /** Writes a RESP header line: the type byte, a number, and CRLF. */
   #head(mark: number, number: number): void {
-    this.#room(32)
-    const buffer = this.#buffer
-    let at = this.#length
-    buffer[at++] = mark
-    if (number >= 0 && number < 10) buffer[at++] = ZERO + number
-    else {
-      const digits = String(number)
-      for (let i = 0; i < digits.length; i++) buffer[at++] = digits.charCodeAt(i)
-    }
-    buffer[at++] = CR
-    buffer[at++] = LF
-    this.#length = at
+    this.#room(HEAD_BYTES_MAX)
+    this.#length = writeHead(this.#buffer, this.#length, mark, number)
   }
 
   simple(text: string): void {
@@ -148,8 +135,11 @@ export class ReplyWriter {
 
   /** Writes a number that need not be an integer. */
   double(number: number): void {
-    if (this.protocol === 3) this.#latin(`,${printNumber(number)}\r\n`)
-    else this.text(printNumber(number))
+    const text = printNumber(number)
+    if (this.protocol === 2) return this.text(text)
+    this.#room(text.length + 3)
+    this.#buffer[this.#length] = COMMA
+    this.#length = endLine(this.#buffer, copyText(this.#buffer, this.#length + 1, text))
   }
 
   null(): void {
@@ -161,26 +151,15 @@ export class ReplyWriter {
   }
 
   bulk(bytes: Uint8Array): void {
-    const { length } = bytes
-    this.#head(DOLLAR, length)
-    this.#room(length + 2)
-    const buffer = this.#buffer
-    let at = this.#length
-    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at++] = bytes[i] as number
-    else {
-      buffer.set(bytes, at)
-      at += length
-    }
-    buffer[at++] = CR
-    buffer[at++] = LF
-    this.#length = at
+    this.bulkOf(bytes, 0, bytes.length)
   }
 
   /** Writes a part of `bytes` as a bulk string. */
   bulkOf(bytes: Uint8Array, start: number, end: number): void {
-    this.#head(DOLLAR, end - start)
-    this.rawOf(bytes, start, end)
-    this.#latin('\r\n')
+    this.#room(HEAD_BYTES_MAX + end - start)
+    const buffer = this.#buffer
+    const at = writeHead(buffer, this.#length, DOLLAR, end - start)
+    this.#length = endLine(buffer, copy(buffer, at, bytes, start, end))
   }
 
   bulkOrNull(bytes: Uint8Array | null): void {
@@ -190,9 +169,10 @@ export class ReplyWriter {
 
   /** Writes a bulk string; each character stands for one byte. */
   text(text: string): void {
-    this.#head(DOLLAR, text.length)
-    this.#latin(text)
-    this.#latin('\r\n')
+    this.#room(HEAD_BYTES_MAX + text.length)
+    const buffer = this.#buffer
+    const at = writeHead(buffer, this.#length, DOLLAR, text.length)
+    this.#length = endLine(buffer, copyText(buffer, at, text))
   }
 
   /** Writes a bulk string in UTF-8. */
@@ -215,12 +195,12 @@ export class ReplyWriter {
 
   /** Begins a map: `count` pairs have to follow. */
   map(count: number): void {
-    if (this.protocol === 3) this.#latin(`%${count}\r\n`)
+    if (this.protocol === 3) this.#head(PERCENT, count)
     else this.array(2 * count)
   }
 
   set(count: number): void {
-    if (this.protocol === 3) this.#latin(`~${count}\r\n`)
+    if (this.protocol === 3) this.#head(TILDE, count)
     else this.array(count)
   }
 
@@ -266,4 +246,37 @@ export class ReplyWriter {
       else this.texts(value)
     }
   }
+}
+
+// These functions write into a buffer that has room, from `at` on. Each returns the position after its bytes.
+
+function writeHead(to: Buffer, at: number, mark: number, number: number): number {
+  to[at] = mark
+  if (number < 0 || number > 999) return endLine(to, copyText(to, at + 1, String(number)))
+  let next = at + 1
+  if (number > 99) to[next++] = ZERO + ((number / 100) | 0)
+  if (number > 9) to[next++] = ZERO + (((number / 10) | 0) % 10)
+  to[next] = ZERO + (number % 10)
+  return endLine(to, next + 1)
+}
+
+function endLine(to: Buffer, at: number): number {
+  to[at] = CR
+  to[at + 1] = LF
+  return at + 2
+}
+
+function copy(to: Buffer, at: number, from: Uint8Array, start: number, end: number): number {
+  const length = end - start
+  if (length > SHORT_BYTES && length === from.length) to.set(from, at)
+  else if (length > SHORT_PART_BYTES) to.set(new Uint8Array(from.buffer, from.byteOffset + start, length), at)
+  else for (let i = 0; i < length; i++) to[at + i] = from[start + i] as number
+  return at + length
+}
+
+function copyText(to: Buffer, at: number, text: string): number {
+  const { length } = text
+  if (length > SHORT_TEXT_BYTES) to.write(text, at, 'latin1')
+  else for (let i = 0; i < length; i++) to[at + i] = text.charCodeAt(i)
+  return at + length
 }

@@ -3,7 +3,9 @@
  * linear in the number of bytes, no matter how they are split into packets. Only the current incomplete
  * request is kept.
  */
+import type { Key } from '../protocol/ids.ts'
 import { RequestError } from './reply-error.ts'
+import { shortIntegerIn } from './short-integer.ts'
 
 interface RequestLimits {
   /** Longest single argument (`proto-max-bulk-len`). */
@@ -18,7 +20,7 @@ const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384
 
 const LINE_BYTES_MAX = 64 * 1024
 const ARGUMENTS_MAX = 1024 * 1024
-const [CR, LF, STAR, DOLLAR, MINUS, ZERO, NINE] = [13, 10, 42, 36, 45, 48, 57]
+const [CR, LF, STAR, DOLLAR] = [13, 10, 42, 36]
 const NOTHING = Buffer.alloc(0)
 /**
  * The arrays that hold the positions of a request's arguments are reused for the next request, up to this
@@ -27,15 +29,26 @@ const NOTHING = Buffer.alloc(0)
 const ARGUMENTS_KEPT = 1024
 /** The memory that the position of one argument takes. */
 const ARGUMENT_OVERHEAD_BYTES = 16
+/** The largest buffer that a short request may keep alive. One read from a socket fits into it. */
+const SHARED_BYTES_MAX = 128 * 1024
+const NO_KEYS: readonly Key[] = []
 
 /** The arguments of a request, the command's name first, as positions in a buffer. */
 export class Args {
   buffer: Buffer = NOTHING
-  readonly starts: number[] = []
-  readonly ends: number[] = []
-  count = 0
+  readonly starts: number[]
+  readonly ends: number[]
+  count: number
   /** The prefix that the selected database adds to each key. */
   area = ''
+  /** The keys in the arguments from 1 on, as far as they have been decoded already. */
+  leadingKeys = NO_KEYS
+
+  constructor(starts: number[] = [], ends: number[] = []) {
+    this.starts = starts
+    this.ends = ends
+    this.count = starts.length
+  }
 
   static of(parts: readonly (string | Uint8Array)[]): Args {
     const args = new Args()
@@ -99,6 +112,18 @@ export class Args {
     this.buffer.copy(kept.buffer, 0, start, end)
     for (let i = 0; i < this.count; i++) kept.add((this.starts[i] ?? 0) - start, (this.ends[i] ?? 0) - start)
     return kept
+  }
+
+  /**
+   * Copies the positions of the arguments, and shares their bytes, which the reader never overwrites. The
+   * copy keeps the whole buffer alive, so use `keep` for a request that is kept for long.
+   */
+  share(): Args {
+    if (this.buffer.length > SHARED_BYTES_MAX) return this.keep()
+    const shared = new Args(this.starts.slice(0, this.count), this.ends.slice(0, this.count))
+    shared.buffer = this.buffer
+    shared.area = this.area
+    return shared
   }
 
   get byteLength(): number {
@@ -244,8 +269,8 @@ export class RequestReader {
   #header(): boolean {
     const end = this.#lineEnd('too big mbulk count string')
     if (end < 0) return false
-    const count = this.#integer(this.#at + 1, end)
-    if (Number.isNaN(count) || count > ARGUMENTS_MAX) throw new RequestError('invalid multibulk length')
+    const count = shortIntegerIn(this.#buffer, this.#at + 1, end)
+    if (count === null || count > ARGUMENTS_MAX) throw new RequestError('invalid multibulk length')
     if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX)
       throw new RequestError('unauthenticated multibulk length')
     this.#at = end + 2
@@ -264,8 +289,8 @@ export class RequestReader {
         if (end < 0) return false
         const first = this.#buffer[this.#at] ?? 0
         if (first !== DOLLAR) throw new RequestError(`expected '$', got '${printable(first)}'`)
-        const length = this.#integer(this.#at + 1, end)
-        if (Number.isNaN(length) || length < 0 || length > this.#limits.bulkBytesMax)
+        const length = shortIntegerIn(this.#buffer, this.#at + 1, end)
+        if (length === null || length < 0 || length > this.#limits.bulkBytesMax)
           throw new RequestError('invalid bulk length')
         if (this.isUnauthenticated && length > UNAUTHENTICATED_BULK_BYTES_MAX)
           throw new RequestError('unauthenticated bulk length')
@@ -298,22 +323,6 @@ export class RequestReader {
       }
     }
     return at + 1 < this.#end ? at : -1
-  }
-
-  /** Parses a length as Redis does, without a plus sign or leading zeros. Returns NaN if it is invalid. */
-  #integer(start: number, end: number): number {
-    const buffer = this.#buffer
-    const negative = buffer[start] === MINUS
-    let at = negative ? start + 1 : start
-    if (at >= end || end - at > 15) return Number.NaN
-    if (buffer[at] === ZERO && (end - at > 1 || negative)) return Number.NaN
-    let number = 0
-    for (; at < end; at++) {
-      const digit = buffer[at] ?? 0
-      if (digit < ZERO || digit > NINE) return Number.NaN
-      number = number * 10 + (digit - ZERO)
-    }
-    return negative ? -number : number
   }
 
   #line(): boolean {

@@ -1,0 +1,21 @@
+/** A double holds every integer of this many digits exactly. */
+export const SHORT_DIGITS = 15
+const [MINUS, ZERO] = [45, 48]
+
+/**
+ * Parses an integer of at most 15 digits as Redis does, without a plus sign or leading zeros. Returns null
+ * for any other bytes.
+ */
+export function shortIntegerIn(bytes: Uint8Array, start: number, end: number): number | null {
+  const isNegative = bytes[start] === MINUS
+  let at = isNegative ? start + 1 : start
+  if (at >= end || end - at > SHORT_DIGITS) return null
+  if (bytes[at] === ZERO && (end - at > 1 || isNegative)) return null
+  let number = 0
+  for (; at < end; at++) {
+    const digit = (bytes[at] ?? 0) - ZERO
+    if (digit < 0 || digit > 9) return null
+    number = number * 10 + digit
+  }
+  return isNegative ? -number : number
+}
