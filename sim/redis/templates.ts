@@ -28,7 +28,7 @@ export const BY_TYPE = {
   list: lines(`
     lpush $a $v $m; rpush $a $v; rpush $b $m; lpushx $a $v; rpushx $b $v; lpop $a $c|; rpop $a; llen $a
     lrange $a 0 -1; lindex $a $i; lpos $a $m; lset $a $i $v; linsert $a BEFORE|AFTER $m $v; lrem $a $i $m
-    ltrim $a $i $i; lmove $a $b LEFT|RIGHT LEFT|RIGHT; rpoplpush $b $a`),
+    ltrim $a $i $i; lmove $a $b LEFT|RIGHT LEFT|RIGHT; rpoplpush $b $a; lpush $a $many`),
   set: lines(`
     sadd $a $m $v; sadd $b $m $m; srem $a $m; scard $a; sismember $a $m; smismember $a $m $m; spop $b 1000
     srandmember $a 1000; sscan $a 0 COUNT 1000; smove $a $b $m; smembers $a; sinter $a $b; sunion $a $b
