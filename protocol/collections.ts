@@ -4,8 +4,8 @@
  * one also has *parts*, each of which is a separate item. So one change never costs more than a few kilobytes
  * besides its own value, in memory, in the log and in replication.
  *
- * Every change of a part also rewrites the root. So the root's version is that of the collection, and a
- * replica that has a dirty part also has a dirty root.
+ * Every change that a reader can see rewrites the root. So the root's version is that of the collection, and
+ * a replica that has such a dirty part also has a dirty root.
  *
  * The key of a part contains the collection's key and the seq that created the collection. So deleting or
  * replacing the root deletes the collection at once. A *tombstone* records the unreachable parts, and the

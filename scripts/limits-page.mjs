@@ -94,6 +94,7 @@ const SECTIONS = {
     ['redis', 'PATTERN_BYTES_MAX', 'a pattern'],
     ['redis', 'PREFIXES_MAX', 'prefixes that one connection tracks'],
     ['redis', 'trackedBytesMax', 'the memory for tracked keys'],
+    ['redis', 'NOTED_MAX', 'items that are removed from a list at once; more are deleted in the background'],
     ['redis', 'SCRIPT_MS_MAX', 'the CPU time of all scripts of one request'],
   ],
   'The coordinators': [
