@@ -48,6 +48,13 @@ const DELETED_MAX = 1000
 const SHUFFLED_MAX = 256
 /** To pick a random member, we read this many members from a random position on, and choose one of them. */
 const NEIGHBOURS = 16
+/**
+ * Random members are picked at no more than this many positions, because each position costs a range scan. If
+ * more members are wanted, each position gives several.
+ */
+const RUNS_MAX = 1000
+/** If at least one in this many members is wanted, all are read. Random positions would often repeat. */
+const WHOLE_SHARE = 3
 
 /** The empty value, for members that have only a name, such as the members of a set. */
 export const NO_VALUE = new Uint8Array(0)
@@ -223,31 +230,29 @@ export class Collection {
       const indexes = Array.from({ length: packed.size }, (_, index) => index)
       return drawFrom(indexes, count, random, repeats).map((index) => packed.at(index))
     }
-    if (this.size > SHUFFLED_MAX && count * NEIGHBOURS < this.size)
-      return this.#drawFew(count, random, repeats)
-    return drawFrom([...this.members()], count, random, repeats)
-  }
-
-  #drawFew(count: number, random: () => number, repeats: boolean): readonly Member[] {
+    const runs = Math.min(count, RUNS_MAX)
+    if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * WHOLE_SHARE))
+      return drawFrom([...this.members()], count, random, repeats)
     const drawn: Member[] = []
     const names = new Set<string>()
-    while (drawn.length < count) {
-      const member = this.#drawOne(random)
-      if (!repeats && names.has(member.name)) continue
-      names.add(member.name)
-      drawn.push(member)
-    }
-    return drawn
+    while (drawn.length < count)
+      for (const member of this.#drawRun(Math.min(Math.ceil(count / runs), count - drawn.length), random)) {
+        if (repeats || !names.has(member.name)) drawn.push(member)
+        names.add(member.name)
+      }
+    return count === runs ? drawn : drawFrom(drawn, count, random, false)
   }
 
   /**
-   * Picks a random member: reads several members after a random position in the hash order, and chooses one
-   * of them. Always taking the first would favour members whose hash follows a large gap.
+   * Picks `length` adjacent members at a random position in the hash order. It first skips a random number of
+   * members. Otherwise it would favour those whose hash follows a large gap.
    */
-  #drawOne(random: () => number): Member {
-    let skipped = Math.floor(random() * NEIGHBOURS)
+  #drawRun(length: number, random: () => number): Member[] {
+    const skipped = Math.floor(random() * NEIGHBOURS)
+    const read: Member[] = []
     for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
-      for (const member of this.members(position, skipped + 1)) if (skipped-- <= 0) return member
+      for (const member of this.members(position, skipped + length - read.length))
+        if (read.push(member) === skipped + length) return read.slice(skipped)
   }
 
   part(kind: string, id: string): Uint8Array | null {
