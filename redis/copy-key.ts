@@ -2,21 +2,30 @@ import { rootOf } from '../protocol/collections.ts'
 import type { Key } from '../protocol/ids.ts'
 import { Collection } from './collection.ts'
 import { List, putList } from './list.ts'
-import { SortedSet, storeSorted } from './sorted/sorted-set.ts'
-import { refuseLargeCopy, type Space } from './space.ts'
+import { ReplyError } from './reply-error.ts'
+import { SortedSet } from './sorted/sorted-set.ts'
+import type { Space } from './space.ts'
 
-/** Copies a key's value and time to live to another key. Watchers are shown each member of the copy. */
+/** The maximum number of members of a copied collection. All must fit into one log entry. */
+const COPIED_MAX = 10_000
+
+/**
+ * Copies a key's value and time to live to another key. A collection is copied member by member, because
+ * watchers are shown each of them, and because a trim may have left parts that the collection no longer has.
+ *
+ * @throws {ReplyError} it has too many members, or a name is too long for the other key.
+ */
 export function copyKey(space: Space, from: Key, to: Key): void {
   const source = space.item(from)
   if (source === null) return
+  const expiry = { type: 'set', atWallMs: source.expiresAtWallMs } as const
   const root = rootOf(source.value)
-  if (root?.type === 'list' || root?.type === 'zset') {
-    // These are built again from their members, because a trim may have left parts that they no longer have.
-    refuseLargeCopy(root)
-    if (root.type === 'zset') storeSorted(space, to, new SortedSet(space, from, root).byPosition())
-    else putList(space, to, new List(space, from, root).between(0, root.counts[0] ?? 0))
-    return space.expire(to, { type: 'set', atWallMs: source.expiresAtWallMs })
-  }
-  space.copy(from, to)
-  if (root?.isPacked) new Collection(space, to, { ...root, born: space.seq }).noteAll()
+  if (root === null) return space.put(to, source.value, expiry)
+  const [size = 0] = root.counts
+  if (size > COPIED_MAX)
+    throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
+  if (root.type === 'zset') new SortedSet(space, from, root).copyTo(to)
+  else if (root.type === 'list') putList(space, to, new List(space, from, root).between(0, size))
+  else new Collection(space, from, root).copyTo(to)
+  space.expire(to, expiry)
 }

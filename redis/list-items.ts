@@ -1,6 +1,5 @@
-import { PACKED_BYTES_MAX, PACKED_MEMBERS_MAX, partsOf, type Root } from '../protocol/collections.ts'
-import { asKey, type Key, type Seq } from '../protocol/ids.ts'
-import { KEY_BYTES_MAX } from '../protocol/limits.ts'
+import { PACKED_BYTES_MAX, PACKED_MEMBERS_MAX, type Root } from '../protocol/collections.ts'
+import type { Key, Seq } from '../protocol/ids.ts'
 import {
   chunkSuffix,
   encodedBytes,
@@ -15,8 +14,7 @@ import {
   runOfChunk,
   shapeOf,
 } from '../protocol/list-layout.ts'
-import { NO_VALUE } from './collection.ts'
-import { ReplyError } from './reply-error.ts'
+import { fitting, NO_VALUE, PartKeys } from './parts.ts'
 import type { Space } from './space.ts'
 
 /**
@@ -24,7 +22,9 @@ import type { Space } from './space.ts'
  * items. How many items that is depends on those that the list has when it outgrows its root.
  */
 const CHUNK_BYTES = 2048
-/** No chunk has more bytes of items than this, because an item that exceeds its share is a part of its own. */
+/**
+ * No chunk has more bytes of items than this, because an item that exceeds its share is a part of its own.
+ */
 const CHUNK_BYTES_MAX = 8192
 const [CHUNK_ITEMS_MIN, CHUNK_ITEMS_MAX] = [4, 64]
 /** The units of work for passing an item in a chunk, and for decoding or encoding one. */
@@ -45,13 +45,14 @@ export class ListItems {
   #chunkItems: number
   /** The encoded items of a list without chunks. Until `close`, they may exceed the limits of a body. */
   #body: Uint8Array
-  #prefix: Key | null = null
+  readonly #parts: PartKeys
 
   constructor(space: Space, key: Key, root: Root) {
     const { size, first, chunkItems } = shapeOf(root)
     this.#space = space
     this.key = key
     this.born = root.born
+    this.#parts = new PartKeys(key, root.born)
     this.first = first
     this.end = first + size
     this.#chunkItems = chunkItems
@@ -227,11 +228,7 @@ export class ListItems {
 
   /** @throws {ReplyError} the list's key leaves no room for the suffix. */
   #keyOf(suffix: string): Key {
-    this.#prefix ??= partsOf(this.key, this.born)
-    const key = asKey(this.#prefix + suffix)
-    if (key.length > KEY_BYTES_MAX)
-      throw new ReplyError('ERR the name of a member and its key are too long together')
-    return key
+    return fitting(this.#parts.of(suffix))
   }
 }
 

@@ -1,9 +1,9 @@
-import { type Root, rootOf } from '../protocol/collections.ts'
+import type { Root } from '../protocol/collections.ts'
 import type { Key } from '../protocol/ids.ts'
 import { encodedBytes, encodeItems, endOfItem, isLargeAt, offsetOf } from '../protocol/list-layout.ts'
 import { ListItems } from './list-items.ts'
 import { latin1, textOf } from './numbers.ts'
-import { ReplyError, WRONG_TYPE } from './reply-error.ts'
+import { rootAt } from './parts.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Space } from './space.ts'
 import { leaveTrim, type TrimCleaner } from './trims.ts'
@@ -181,13 +181,12 @@ export class List {
   }
 }
 
-/** Opens the list at a key, or returns null if the key is absent. @throws {ReplyError} it has another type. */
+/**
+ * Opens the list at a key, or returns null if the key is absent. @throws {ReplyError} it has another type.
+ */
 export function listAt(space: Space, key: Key): List | null {
-  const found = space.item(key)
-  if (found === null) return null
-  const root = rootOf(found.value)
-  if (root?.type !== 'list') throw new ReplyError(WRONG_TYPE)
-  return new List(space, key, root)
+  const root = rootAt(space, key, 'list')
+  return root === null ? null : new List(space, key, root)
 }
 
 /** Opens the list at a key, or creates one. @throws {ReplyError} the key has another type. */

@@ -2,7 +2,7 @@ import type { ProgramState } from '../chain/programs/programs.ts'
 import type { Principal } from '../protocol/access.ts'
 import { isReserved, isRoot, partsOf, type Root, rootOf, rootToBytes } from '../protocol/collections.ts'
 import type { Expiry, Mutation, Versioned } from '../protocol/commands.ts'
-import { asKey, asMillis, type Key, type Millis, type Seq } from '../protocol/ids.ts'
+import { asMillis, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { MILLIS_MAX, READ_BYTES_MAX } from '../protocol/limits.ts'
 import { Changes } from './changes.ts'
 import { inStore } from './faults.ts'
@@ -20,14 +20,6 @@ export const KEEP: Expiry = { type: 'keep' }
 /** Returns the absolute expiry time for a write that happens at `wallMs`. */
 export const momentOf = (expiry: Exclude<Expiry, { type: 'keep' }>, wallMs: number): Millis =>
   expiry.type === 'set' ? expiry.atWallMs : asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
-
-/** The number of a collection's stored items (such as hash fields) that are read at a time. */
-const PARTS_PER_PAGE = 256
-/**
- * The maximum number of members of a copied collection. Each member is a separate item, and all must fit into
- * one log entry.
- */
-const COPIED_MAX = 10_000
 
 /**
  * The limit on the work of one batch of commands (a program). One unit is about a microsecond of CPU time,
@@ -320,37 +312,6 @@ export class Space {
     if (before !== null) this.#replace(key, before, { value: before.value, expiresAtWallMs })
   }
 
-  /**
-   * Copies a key's value and time to live to another key. If it is a collection whose root has a body, the
-   * caller must add a note for each member (see `copyKey`).
-   */
-  copy(from: Key, to: Key): void {
-    const source = this.item(from)
-    if (source === null) return
-    const root = rootOf(source.value)
-    const { expiresAtWallMs } = source
-    if (root === null) return this.put(to, source.value, { type: 'set', atWallMs: expiresAtWallMs })
-    refuseLargeCopy(root)
-    const born = this.#state.seq
-    // First delete any old collection at `to`. A member's key contains the seq of the log entry that created
-    // its collection. If the current entry also created the old collection, the old members would otherwise
-    // become members of the copy.
-    this.delete(to)
-    this.#replace(to, null, { value: rootToBytes({ ...root, born }), expiresAtWallMs })
-    const [parts, copies] = [partsOf(from, root.born), partsOf(to, born)]
-    if (root.isPacked) return
-    for (let last: Key | null = null; ; ) {
-      const page = this.itemsFrom(parts, last, PARTS_PER_PAGE)
-      for (const { key, value } of page) {
-        const copy = asKey(copies + key.slice(parts.length))
-        if (root.body === undefined) this.putItem(copy, value)
-        else this.moveItem(copy, value)
-      }
-      last = page.at(-1)?.key ?? null
-      if (last === null) return
-    }
-  }
-
   delete(key: Key): void {
     this.#replace(key, this.item(key), null)
   }
@@ -454,12 +415,6 @@ export class Space {
   get mutations(): Mutation[] {
     return this.#changes.mutations((key) => this.#stored(key) !== null)
   }
-}
-
-/** @throws {ReplyError} the collection has too many members to be copied. */
-export function refuseLargeCopy({ counts: [size = 0] }: Root): void {
-  if (size > COPIED_MAX)
-    throw new ReplyError(`ERR this key has more than ${COPIED_MAX} members and cannot be copied or renamed`)
 }
 
 /**

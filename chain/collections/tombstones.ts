@@ -41,7 +41,9 @@ export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Ve
     const tombstone = tombstoneOf(key, root.born)
     written ??= new Set(writes.flatMap(({ key }) => (isReserved(key) ? [partIn(key)?.siblings ?? null] : [])))
     // The same entry may have unpacked the collection before it deleted it.
-    const hasParts = !root.isPacked || written.has(partsIn(tombstone))
+    // Rule: unpacked-without-tombstone
+    const isUnpacked = written.has(partsIn(tombstone))
+    const hasParts = !root.isPacked || isUnpacked
     if (hasParts || written.size > 0)
       tombstones.push({ key: hasParts ? tombstone : noteOf(tombstone), value: EMPTY, expiresAtWallMs: NEVER })
   }

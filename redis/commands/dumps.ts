@@ -1,12 +1,14 @@
 /** DUMP and RESTORE, by which tools move keys from one Redis to another. */
+
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { rootOf } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { type Collection, NO_VALUE, openCollection } from '../collection.ts'
+import { type Collection, openCollection } from '../collection.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import { List, putList } from '../list.ts'
 import { int64, latin1, textOf } from '../numbers.ts'
+import { NO_VALUE } from '../parts.ts'
 import { DumpWriter, readDump } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
 import { FIELDS_EXPIRE, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'

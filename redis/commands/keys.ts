@@ -6,6 +6,7 @@ import { ALL_KEYS, type Command, keyAt, keysFrom, ONE_KEY, type Run, TWO_KEYS } 
 import { copyKey } from '../copy-key.ts'
 import { areaOf } from '../databases.ts'
 import { encodingOf } from '../encodings.ts'
+import { memoryUsage } from '../memory-usage.ts'
 import { integer } from '../numbers.ts'
 import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
@@ -138,18 +139,19 @@ const object: Run = (space, args, reply) => {
   else reply.integer(subcommand === 'REFCOUNT' ? 1 : 0)
 }
 
-/** The estimated memory overhead of a key, in addition to its name and value. */
-const OVERHEAD_BYTES = 64
+/** The number of members that MEMORY USAGE looks at by default, as in Redis. */
+const SAMPLES = 5
 
 const memory: Run = (space, args, reply) => {
   if (args.upper(1) !== 'USAGE')
     throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
   if (args.count < 3) throw new ReplyError(wrongArity('memory|usage'))
   if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES')) syntaxError()
-  if (args.count === 5 && integer(args, 4) < 0) syntaxError()
-  const found = space.item(keyAt(args, 2))
-  if (found === null) return reply.null()
-  reply.integer(OVERHEAD_BYTES + args.length(2) + found.value.length)
+  const samples = args.count === 5 ? integer(args, 4) : SAMPLES
+  if (samples < 0) syntaxError()
+  const bytes = memoryUsage(space, keyAt(args, 2), samples)
+  if (bytes === null) reply.null()
+  else reply.integer(bytes)
 }
 
 const type: Run = (space, args, reply) => {

@@ -1,7 +1,6 @@
 /** Commands that hashes, sets and sorted sets have in common. */
-import type { CollectionType } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type Collection, collectionAt } from '../collection.ts'
+import { type Collection, collectionAt, type HashOrSet } from '../collection.ts'
 import { keyAt, type Run } from '../command.ts'
 import { matchesGlob, patternAt } from '../glob.ts'
 import { integer, toInt64 } from '../numbers.ts'
@@ -44,21 +43,21 @@ export function countAt(
   return Number(count)
 }
 
-/** Implements HLEN, LLEN or SCARD. */
+/** Implements HLEN or SCARD. */
 export const size =
-  (type: CollectionType): Run =>
+  (type: HashOrSet): Run =>
   (space, args, reply) =>
     reply.integer(collectionAt(space, keyAt(args, 1), type)?.size ?? 0)
 
 /** Implements HEXISTS or SISMEMBER. */
 export const has =
-  (type: CollectionType): Run =>
+  (type: HashOrSet): Run =>
   (space, args, reply) =>
     reply.integer(collectionAt(space, keyAt(args, 1), type)?.get(args.text(2)) ? 1 : 0)
 
 /** Implements HDEL or SREM. */
 export const remove =
-  (type: CollectionType): Run =>
+  (type: HashOrSet): Run =>
   (space, args, reply) => {
     const collection = collectionAt(space, keyAt(args, 1), type)
     const count = collection === null ? 0 : args.texts(2).filter((name) => collection.delete(name)).length

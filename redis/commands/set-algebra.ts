@@ -1,10 +1,12 @@
 /** Unions, intersections and differences of sets and sorted sets. */
+
 import { rootOf } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { Member } from '../../protocol/packed-members.ts'
-import { collectionAt, NO_VALUE, openCollection } from '../collection.ts'
+import { collectionAt, openCollection } from '../collection.ts'
 import { ALL_KEYS, type Command, keyAt, keysFrom, type Run } from '../command.ts'
 import { integer, toScore } from '../numbers.ts'
+import { NO_VALUE } from '../parts.ts'
 import { ReplyError, syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import { byScore, SortedSet, storeSorted } from '../sorted/sorted-set.ts'

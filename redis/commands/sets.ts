@@ -1,5 +1,6 @@
 /** Commands on sets. Commands that combine several sets are in `set-algebra.ts`. */
-import { type Collection, collectionAt, NO_VALUE, openCollection } from '../collection.ts'
+
+import { type Collection, collectionAt, openCollection } from '../collection.ts'
 import {
   type Command,
   inSteps,
@@ -10,6 +11,7 @@ import {
   type Steps,
   TWO_KEYS,
 } from '../command.ts'
+import { NO_VALUE } from '../parts.ts'
 import { syntaxError } from '../reply-error.ts'
 import type { Args } from '../request-reader.ts'
 import type { Space } from '../space.ts'

@@ -14,17 +14,15 @@ import {
   PACKED_BYTES_MAX,
   PACKED_MEMBERS_MAX,
   POSITION_BYTES,
-  partsOf,
   type Root,
-  rootOf,
 } from '../../protocol/collections.ts'
-import { asKey, type Key } from '../../protocol/ids.ts'
+import type { Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import type { Member } from '../../protocol/packed-members.ts'
-import { idOf, memberPages, NO_VALUE, positionOf } from '../collection.ts'
 import { isCompact } from '../encodings.ts'
 import { latin1, textOf } from '../numbers.ts'
-import { ReplyError, WRONG_TYPE } from '../reply-error.ts'
+import { fitting, idOf, memberPages, NO_VALUE, PartKeys, positionOf, rootAt, TOO_LONG } from '../parts.ts'
+import { ReplyError } from '../reply-error.ts'
 import type { Space } from '../space.ts'
 import { hasTrims, leaveTrim } from '../trims.ts'
 import { CountedTree, type NodeStore, type TreeLimits } from './counted-tree.ts'
@@ -58,8 +56,6 @@ const COST_OF_DESCENT = 0.5
 /** The units of work for a member that is read in order. */
 const COST_OF_VISIT = 0.4
 
-const TOO_LONG = 'ERR the name of a member and its key are too long together'
-
 /** The letter in the keys of nodes. */
 const NODE = 'n'
 const nodeSuffix = (id: number): string => NODE + numberText(id)
@@ -79,7 +75,7 @@ export class SortedSet {
   readonly #key: Key
   readonly #root: Root
   readonly #tree: CountedTree
-  #knownPrefix: Key | null = null
+  readonly #parts: PartKeys
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
   /** Whether score parts may be stale. Undefined until it is looked up, if the root says that they may be. */
@@ -91,13 +87,14 @@ export class SortedSet {
     this.#space = space
     this.#key = key
     this.#root = root
+    this.#parts = new PartKeys(key, root.born)
     this.size = size
     this.#isCompact = isLoose === 0
     this.#hasStale = wasTrimmed === 0 ? false : undefined
     const nodes: NodeStore = {
-      read: (id) => space.item(this.#keyOf(nodeSuffix(id)))?.value ?? lostNode(),
+      read: (id) => space.item(this.#parts.of(nodeSuffix(id)))?.value ?? lostNode(),
       write: (id, bytes) => {
-        const at = fitting(this.#keyOf(nodeSuffix(id)))
+        const at = fitting(this.#parts.of(nodeSuffix(id)))
         return bytes === null ? space.deleteItem(at) : space.putItem(at, bytes)
       },
     }
@@ -114,6 +111,15 @@ export class SortedSet {
     }
     const score = this.#scoreInPart(name)
     return score === null || this.#isStale({ name, score }) ? null : score
+  }
+
+  /** Replaces whatever a key holds by a copy. @throws {ReplyError} a name is too long. */
+  copyTo(key: Key): void {
+    this.#space.delete(key)
+    const copy = newSortedSet(this.#space, key)
+    copy.fill(this.byPosition())
+    copy.#isCompact = this.#isCompact
+    copy.close()
   }
 
   /** Counts the members that are less than the given one. A name of null is greater than every name. */
@@ -180,7 +186,7 @@ export class SortedSet {
       return yield* this.byPosition()
         .map(memberOf)
         .filter((each) => each.position >= position)
-    const prefix = this.#keyOf(MEMBERS.zset)
+    const prefix = this.#parts.of(MEMBERS.zset)
     for (const page of memberPages(this.#space, prefix, { position, wanted, most: Infinity }))
       for (const { key, value } of page) {
         const name = key.slice(prefix.length + POSITION_BYTES)
@@ -280,7 +286,7 @@ export class SortedSet {
     const subtrees = idsIn(job)
     do {
       const node = this.#dismantleLast(subtrees)
-      budget.spend(this.#prefix.length + node.bytes.length)
+      budget.spend(this.#parts.prefix.length + node.bytes.length)
       for (const { name } of node.height === 0 ? node.slice() : []) {
         const [part, score] = [this.#partOf(name), this.#scoreInPart(name)]
         // The member may have been added again since the trim, even with the same score.
@@ -303,7 +309,7 @@ export class SortedSet {
   close(): void {
     if (this.size === 0) {
       this.#space.delete(this.#key)
-      if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#prefix)
+      if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#parts.prefix)
       return
     }
     const tree = this.#tree
@@ -347,27 +353,15 @@ export class SortedSet {
     return this.#tree.lastId === 0
   }
 
-  get #prefix(): Key {
-    this.#knownPrefix ??= partsOf(this.#key, this.#root.born)
-    return this.#knownPrefix
-  }
-
-  #keyOf(suffix: string): Key {
-    return asKey(this.#prefix + suffix)
-  }
-
   #partOf(name: string): Key {
-    return this.#keyOf(MEMBERS.zset + idOf(name))
+    return this.#parts.of(MEMBERS.zset + idOf(name))
   }
 }
 
 /** Opens the sorted set at a key, or returns null if the key is absent. @throws {ReplyError} another type. */
 export function sortedSetAt(space: Space, key: Key): SortedSet | null {
-  const found = space.item(key)
-  if (found === null) return null
-  const root = rootOf(found.value)
-  if (root?.type !== 'zset') throw new ReplyError(WRONG_TYPE)
-  return new SortedSet(space, key, root)
+  const root = rootAt(space, key, 'zset')
+  return root === null ? null : new SortedSet(space, key, root)
 }
 
 /** Creates an empty sorted set for a key that is absent. */
@@ -375,7 +369,8 @@ export const newSortedSet = (space: Space, key: Key): SortedSet =>
   new SortedSet(space, key, { type: 'zset', born: space.seq, counts: [], body: TreeNode.empty(0).bytes })
 
 /**
- * Replaces the value of a key by a sorted set of members with distinct names, or deletes it if there are none.
+ * Replaces the value of a key by a sorted set of members with distinct names, or deletes it if there are
+ * none.
  *
  * @throws {ReplyError} a name is too long.
  */
@@ -409,12 +404,6 @@ const memberOf = ({ name, score }: Scored): Member => ({
   value: scoreValue(score),
   position: positionOf(name),
 })
-
-/** @throws {ReplyError} the key of a part is too long. */
-function fitting(key: Key): Key {
-  if (key.length > KEY_BYTES_MAX) throw new ReplyError(TOO_LONG)
-  return key
-}
 
 function lostNode(): never {
   throw new Error('a node of a sorted set is missing')

@@ -171,6 +171,10 @@ export const CHAIN_RULES = {
     rule: 'the head deletes a trimmed part only if the newest root, committed or not, does not use it',
     mutant: { change: cleanVersionsOf, noticed: { seed: 1 } },
   },
+  'unpacked-without-tombstone': {
+    rule: 'an entry that unpacks a collection and then ends it leaves a tombstone',
+    mutant: { change: () => false, noticed: { seed: 1 } },
+  },
   'borrowed-sessions': {
     rule: 'only its owner can use a client session',
     mutant: { change: ownedByTheSender, noticed: { seed: 2 } },

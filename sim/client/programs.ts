@@ -14,7 +14,15 @@ import {
 } from '../../protocol/codec/command-fields.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { FieldReader } from '../../protocol/codec/fields.ts'
-import { MEMBERS, partsOf, type Root, rootOf, rootToBytes, trimOf } from '../../protocol/collections.ts'
+import {
+  MEMBERS,
+  noteOf,
+  partsOf,
+  type Root,
+  rootOf,
+  rootToBytes,
+  trimOf,
+} from '../../protocol/collections.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Call, Mutation, ReadCommand, Versioned, WriteCommand } from '../../protocol/commands.ts'
 import type { Write } from '../../protocol/entry.ts'
@@ -63,7 +71,7 @@ const mutationOf = ({ key, value, expiresAtWallMs }: Write): Mutation =>
 
 /**
  * Stores the value of each key as the only field of a hash (Redis's map type). The field has one of two
- * names, and the root says which.
+ * names, and the root says which. Some hashes begin packed, with the value in their root.
  */
 class RegistersInHashes {
   readonly #state: ProgramState
@@ -75,6 +83,7 @@ class RegistersInHashes {
   newest(key: Key): Versioned | null {
     const found = this.#state.newest(key)
     const root = this.#rootOf(key)
+    if (found !== null && root?.body !== undefined) return { ...found, value: root.body }
     const field = root === null ? null : this.#state.newest(fieldOf(key, root.born, sideOf(root)))
     return found === null || field === null ? null : { ...found, value: field.value }
   }
@@ -85,8 +94,13 @@ class RegistersInHashes {
    * behind, like a large trim. So the next write uses a part again that the head is about to delete.
    */
   changesOf({ key, value, expiresAtWallMs }: Write): readonly Mutation[] {
-    if (value === null) return [{ type: 'delete', key }]
+    if (value === null) return this.#deletionOf(key)
     const { seq } = this.#state
+    if (seq % 4 === 0) {
+      const packed = rootToBytes({ type: 'hash', born: seq, counts: [1, 0], body: value, isPacked: true })
+      const note = mutationOf({ key: noteOf(fieldOf(key, seq, 0)), value, expiresAtWallMs: NEVER })
+      return [note, mutationOf({ key, value: packed, expiresAtWallMs })]
+    }
     const old = seq % 2 === 0 ? null : this.#rootOf(key)
     const [born, side] = old === null ? [seq, 0] : [old.born, 1 - sideOf(old)]
     const root = rootToBytes({ type: 'hash', born, counts: [1, side] })
@@ -95,6 +109,17 @@ class RegistersInHashes {
       mutationOf({ key: fieldOf(key, born, side), value, expiresAtWallMs: NEVER }),
       mutationOf({ key, value: root, expiresAtWallMs }),
       ...(old === null ? [] : [mutationOf(record)]),
+    ]
+  }
+
+  /** Deletes a hash. If it is packed, the same entry first gives it a part, as a transaction can. */
+  #deletionOf(key: Key): readonly Mutation[] {
+    const root = this.#rootOf(key)
+    const deletion = { type: 'delete', key } as const
+    if (root?.body === undefined) return [deletion]
+    return [
+      mutationOf({ key: fieldOf(key, root.born, 0), value: root.body, expiresAtWallMs: NEVER }),
+      deletion,
     ]
   }
 

@@ -1,5 +1,6 @@
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import {
+  isNote,
   partIn,
   partsIn,
   partsOf,
@@ -28,11 +29,12 @@ export function checkParts(store: CleanStore, who: string): void {
   const dead = new Set(store.scan({ ...all, prefix: TOMBSTONES }).map(({ key }) => partsIn(key)))
   const checked = new Set<Key>()
   for (const { key } of store.scan({ ...all, prefix: RESERVED })) {
+    if (isNote(key)) throw new RuleViolation(RULE, `${who}: a note was stored`)
     const part = partIn(key)
     if (part === null || dead.has(part.siblings) || checked.has(part.siblings)) continue
     checked.add(part.siblings)
     const root = rootOf(store.get(part.key)?.value ?? new Uint8Array())
-    const isAlive = root !== null && partsOf(part.key, root.born) === part.siblings
+    const isAlive = root !== null && !root.isPacked && partsOf(part.key, root.born) === part.siblings
     if (!isAlive || (hasUnusedParts(store, root, part.siblings) && !store.get(trimOf(part.key, root.born))))
       throw new RuleViolation(RULE, `${who}: a part of ${JSON.stringify(part.key)} is lost`)
   }
