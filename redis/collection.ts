@@ -74,6 +74,16 @@ export class Collection {
     return found < 0 ? null : packed.valueAt(found)
   }
 
+  /** Writes the value of a field into a reply, or null. A packed value is copied as it is stored. */
+  replyValue(name: string, reply: ReplyWriter): void {
+    const packed = this.#packed
+    if (packed === null) return reply.bulkOrNull(this.get(name))
+    this.#space.spendOnItem(name.length)
+    const found = packed.find(name, positionOf(name))
+    if (found < 0) reply.null()
+    else reply.rawOf(packed.body, packed.nameEndOf(found), packed.startOf(found + 1))
+  }
+
   /** @returns whether the member is new. @throws {ReplyError} its name is too long. */
   set(name: string, value: Uint8Array): boolean {
     const key = fitting(this.#keyOfMember(name))

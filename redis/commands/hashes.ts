@@ -53,10 +53,18 @@ const incrementFloat: Run = (space, args, reply) => {
   reply.text(sum)
 }
 
+const getField: Run = (space, args, reply) => {
+  const hash = stored(space, args)
+  if (hash === null) reply.null()
+  else hash.replyValue(args.text(2), reply)
+}
+
 const getFields: Run = (space, args, reply) => {
   const hash = stored(space, args)
   reply.array(args.count - 2)
-  for (const field of args.texts(2)) reply.bulkOrNull(hash?.get(field) ?? null)
+  for (let i = 2; i < args.count; i++)
+    if (hash === null) reply.null()
+    else hash.replyValue(args.text(i), reply)
 }
 
 const listAll =
@@ -110,13 +118,7 @@ export const HASH_COMMANDS: readonly Command[] = [
     summary: 'Deletes fields.',
     run: remove('hash'),
   },
-  {
-    ...READ,
-    name: 'hget',
-    arity: 3,
-    summary: 'Reads a field.',
-    run: (space, args, reply) => reply.bulkOrNull(stored(space, args)?.get(args.text(2)) ?? null),
-  },
+  { ...READ, name: 'hget', arity: 3, summary: 'Reads a field.', run: getField },
   { ...READ, name: 'hmget', arity: -3, summary: 'Reads fields.', run: getFields },
   {
     ...READ_ALL,

@@ -74,7 +74,9 @@ test('names with the same position are different members', () => {
   const head = new RedisHead()
   // These two names have the same FNV-1a hash.
   const replies = head.send(
-    ...['HSET h liquid 1 costarring 2', 'HMGET h liquid costarring', 'HDEL h costarring', 'HGETALL h'].map(words),
+    ...['HSET h liquid 1 costarring 2', 'HMGET h liquid costarring', 'HDEL h costarring', 'HGETALL h'].map(
+      words,
+    ),
   )
   expect(replies).toEqual([2, ['1', '2'], 1, ['liquid', '1']])
 })
@@ -83,7 +85,8 @@ test('both forms take the same longest name, and the largest value', () => {
   const head = withPackedHash()
   const longest = () => {
     let length = KEY_BYTES_MAX
-    while (head.send(['HSET', 'h', 'n'.repeat(length), ''], ['HDEL', 'h', 'n'.repeat(length)])[0] !== 1) length--
+    while (head.send(['HSET', 'h', 'n'.repeat(length), ''], ['HDEL', 'h', 'n'.repeat(length)])[0] !== 1)
+      length--
     return length
   }
   const whilePacked = longest()
