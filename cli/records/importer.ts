@@ -187,11 +187,29 @@ export class Importer {
     const { record } = taken
     const { key, expiresAt } = record
     try {
-      if ('members' in record) await this.#client.putMembers(record)
+      if ('members' in record) await this.#storeMembers(record)
       else await this.#client.put(key, record.value, expiresAt === null ? {} : { expiresAt })
       this.stored++
     } catch (error) {
       this.#fail(taken, error)
+    }
+  }
+
+  /**
+   * Stores the members of a record. If the head refuses them as too much work for one step, it stores them in
+   * halves. That work depends on the collection: in a large sorted set, each member may be in another node.
+   */
+  async #storeMembers(record: MembersRecord): Promise<void> {
+    const { members } = record
+    try {
+      await this.#client.putMembers(record)
+    } catch (error) {
+      const isTooMuch =
+        error instanceof StoreError && error.code === 'TOO_LARGE' && error.outcome === 'definite'
+      if (!isTooMuch || members.length < 2) throw error
+      const half = members.length >> 1
+      await this.#storeMembers({ ...record, members: members.slice(0, half) })
+      await this.#storeMembers({ ...record, members: members.slice(half), more: true })
     }
   }
 

@@ -203,6 +203,22 @@ describe('the importer', () => {
     expect(store.keys).toEqual(['a', 'b', 'c'])
   })
 
+  test('members that are too much for one write are stored in halves, and only the first replaces', async () => {
+    const written: string[] = []
+    const client: Store = {
+      ...new HeldStore().client,
+      putMembers: async ({ members, more }) => {
+        if (members.length > 2) throw new StoreError('TOO_LARGE', 'too much at once')
+        written.push(`${more ? 'add' : 'replace'} ${members.map(([, value]) => value).join('')}`)
+      },
+    }
+    const importer = new Importer(client, { outstandingMax: 10 })
+    const members = [...'abcde'].map((item) => [Buffer.alloc(0), Buffer.from(item)] as const)
+    await importer.put(1, { key: Buffer.from('list'), type: 'list', members, expiresAt: null, more: false })
+    await importer.drain()
+    expect([importer.error, written]).toEqual([null, ['replace ab', 'add c', 'add de']])
+  })
+
   test('after a failure within a list, it goes on with the first line of the list', async () => {
     const client: Store = {
       ...new HeldStore().client,
