@@ -44,6 +44,7 @@ import { asError } from '../../runtime/as-error.ts'
 import { isDiskFull } from '../../runtime/storage/disk-space.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 import { BatchShare } from './lmdb/batch-share.ts'
+import { PAGE_BYTES } from './lmdb/file-options.ts'
 import { scanLayers, visibleLayers } from './lmdb/merged-items.ts'
 import { type OverlaidItem, Overlay, type SealedOverlay } from './lmdb/overlay.ts'
 import { RecentItems } from './lmdb/recent-items.ts'
@@ -65,7 +66,7 @@ export interface LmdbStoreOptions {
   readonly onFailure?: (error: Error) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
-   * MiB, 16,384 keys, 5 s. The stores of a process share the size and the number of keys (see `BatchShare`).
+   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `BatchShare`).
    *
    * Batches are rare on purpose. Each batch costs an fsync, which delays the write-ahead log's own sync, and
    * rewrites a page for nearly every key. In a large batch, a key that changes often is also written only
@@ -394,8 +395,11 @@ export class LmdbStore implements DurableStore {
   #schedule(keysMax = this.#batch.keys): void {
     if (this.#failure !== null || this.#closed) return
     const { bytes, keys, delayMs } = this.#batch
-    const keyCount = this.#active.items.size
-    if (!this.#share.mayGrow(Math.max(this.#active.bytes / bytes, keyCount / keys)) || keyCount >= keysMax) {
+    const active = this.#active
+    // Each key may change a page of its own, unless the store has fewer pages.
+    const pageBytes = Math.min(active.items.size * PAGE_BYTES, this.storedBytes)
+    const mayGrow = this.#share.mayGrow((active.bytes + pageBytes) / (bytes + keys * PAGE_BYTES))
+    if (!mayGrow || active.bytes >= bytes || active.items.size >= keysMax) {
       this.#seal()
       this.#immediate ??= setImmediate(() => {
         this.#immediate = null

@@ -3,18 +3,24 @@
  * which is the batch of a store that is alone.
  *
  * A batch costs memory twice. Its changes wait in an overlay, until they are written. And LMDB keeps the
- * buffers of the pages that a file's largest transaction has changed, up to 4 KiB for each key, until that
- * file is closed. So both the present batches and the largest past ones are limited.
+ * buffers of the pages that a file's largest transaction has changed, until that file is closed. So both the
+ * present batches and the largest past ones are limited.
  */
 
 /** No store gets less. Smaller batches would cost the disk too many syncs. */
-const SIZE_MIN = 1 / 16
+const SIZE_MIN = 1 / 48
 /** The largest batches of all stores may together exceed their even shares by this much. */
 const EXCESS_MAX = 2
 /** A store counts as needing the size of its last batch for this long. */
 const NEED_MS = 5000
 
-/** One store's part of the memory for batches: an even share, and what the other stores do not need. */
+/**
+ * Returns the size of a batch beside this many other busy stores. Many stores together get about a quarter of
+ * a full batch. That costs more syncs, and saves most of their page buffers.
+ */
+const sizeBeside = (busy: number): number => 1 / (1 + 4 * busy)
+
+/** One store's part of the memory for batches: an even share, and more while other stores are not busy. */
 export class BatchShare {
   readonly #all: Set<BatchShare>
   /** The size of the batch that the store is collecting. */
@@ -38,15 +44,16 @@ export class BatchShare {
   }
 
   #limit(): number {
-    const even = Math.max(SIZE_MIN, 1 / this.#all.size)
+    const even = Math.max(SIZE_MIN, sizeBeside(this.#all.size - 1))
     const nowMs = performance.now()
-    let [unneeded, excessLeft] = [1, EXCESS_MAX]
+    let [busy, excessLeft] = [0, EXCESS_MAX]
     for (const other of this.#all) {
       if (other === this) continue
-      unneeded -= Math.max(other.#size, nowMs - other.#lastAtMs < NEED_MS ? other.#lastSize : 0)
+      const needed = Math.max(other.#size, nowMs - other.#lastAtMs < NEED_MS ? other.#lastSize : 0)
+      busy += Math.min(1, needed / even) // a store that needs less than its share counts in part
       excessLeft -= Math.max(0, other.#largestSize - even)
     }
-    return Math.max(even, Math.min(unneeded, Math.max(even + excessLeft, this.#largestSize)))
+    return Math.max(even, Math.min(sizeBeside(busy), Math.max(even + excessLeft, this.#largestSize)))
   }
 
   /** Notes that the batch is complete, and that the next one begins. */

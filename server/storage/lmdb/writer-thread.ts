@@ -232,6 +232,7 @@ function serveJobs(
     }
     Atomics.store(busy, 0, 0)
     Atomics.notify(busy, 0)
-    port.postMessage(result)
+    // Hand the chunks back to be freed. This thread allocates little, so its own collector runs too seldom.
+    port.postMessage(result, job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : [])
   })
 }

@@ -31,11 +31,15 @@ test.each([1, 8, 256])('one busy store of %i has full batches', (count) => {
 })
 
 test.each([
-  [2, 1 / 2],
-  [8, 1 / 8],
-  [64, 1 / 16],
-])('%i busy stores have batches of %f', (count, size) => {
-  for (const batch of batchesOf(sharesOf(count), 3 * count)) expect(batch).toBeCloseTo(size, 1)
+  [2, 2, 1 / 5],
+  [2, 8, 1 / 5],
+  [8, 8, 1 / 29],
+  [64, 64, 1 / 48],
+])('%i busy stores of %i have batches of %f', (busy, count, size) => {
+  for (const batch of batchesOf(sharesOf(count).slice(0, busy), 3 * busy)) {
+    expect(batch).toBeGreaterThanOrEqual(size)
+    expect(batch).toBeLessThan(size + 1 / 48) // a store looks at the others in steps of this size
+  }
 })
 
 test('a store gets the memory back when the others rest or are closed', () => {
@@ -52,5 +56,6 @@ test('stores that are busy one after another do not all get the page buffers of 
     vi.advanceTimersByTime(6000)
     return batchesOf([share], 1)
   })
-  expect(largest).toEqual([1, 1, 3 / 8, 1 / 8, 1 / 8, 1 / 8, 1 / 8, 1 / 8])
+  expect(largest.slice(0, 2)).toEqual([1, 1])
+  expect(largest.reduce((sum, size) => sum + size)).toBeCloseTo(2 + 8 / 29, 1)
 })
