@@ -70,6 +70,10 @@ interface SoloOptions {
   readonly head?: { readonly server: ServerId; readonly redisPort: number }
   /** The clocks that measure how long Redis commands and scripts run. By default, they use no CPU time. */
   readonly clocks?: Pick<RedisPorts, 'timers' | 'cpuMs'>
+  /** The random numbers of Redis commands. Default: `Math.random`. */
+  readonly rng?: RedisPorts['rng']
+  /** Replaces some ports of the data server. */
+  readonly ports?: Partial<DataServerPorts>
   /** Decides which users may connect. Default: everybody. */
   readonly access?: Access
 }
@@ -78,7 +82,7 @@ const ID = asServerId('n1')
 const NEVER_MS = Number.MAX_SAFE_INTEGER
 
 /** A store that needs no disk. */
-class VolatileStore extends MemoryStore {
+export class VolatileStore extends MemoryStore {
   flush(): Promise<Position> {
     return Promise.resolve(this.meta.applied)
   }
@@ -131,7 +135,8 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const bugs: unknown[] = []
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
-  const programs = new ProgramHost({ ...untimedPorts, ...options.clocks }, onBug)
+  const { rng = untimedPorts.rng } = options
+  const programs = new ProgramHost({ ...untimedPorts, ...options.clocks, rng }, onBug)
   const server = new DataServer(
     {
       id: ID,
@@ -143,7 +148,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       onStorageFailed: onBug,
       protocol: options.protocol ?? CRAQ,
     },
-    portsWithoutDisk(onBug),
+    { ...portsWithoutDisk(onBug), ...options.ports },
   )
   if (options.native === undefined) server.listen(DEAF_CARRIER, null)
   else await listenOverTcp(server, options.native)
