@@ -17,23 +17,19 @@ import { ownKeys } from '../slots/slot-owner.ts'
 import type { Replica } from '../state.ts'
 import { appendAtHead, newestOf } from '../write-path.ts'
 
+/**
+ * The newest versions, as a step sees them. They must include expired keys: until its deletion is in the log,
+ * a collection may still be alive for a later head whose clock is behind.
+ */
+export type TrimView = Pick<ProgramState, 'newest' | 'newestFrom' | 'seq'>
+
 const NEVER = asMillis(0)
 const NO_PAYLOAD = new Uint8Array(0)
 /** The head looks at this many records to find one that it may work on. */
 const RECORDS_LOOKED_AT = 64
 
-/**
- * Returns the writes of the next step for one trim record.
- *
- * @param keys - the newest versions. Expired keys must be included: until its deletion is in the log, a
- * collection may still be alive for a later head whose clock is behind.
- */
-export function trimStep(
-  record: Key,
-  keys: Pick<ProgramState, 'newest' | 'newestFrom' | 'seq'>,
-  programRunner: ProgramRunner,
-  budget: Budget,
-): Write[] {
+/** Returns the writes of the next step for one trim record. */
+export function trimStep(record: Key, keys: TrimView, programRunner: ProgramRunner, budget: Budget): Write[] {
   const { key, born } = collectionOfTrim(record)
   const found = keys.newest(key)
   // If the collection has ended, its tombstone covers all its parts.
@@ -67,11 +63,9 @@ export function deleteTrimmedParts(replica: Replica, out: Outbox): boolean {
   // 2. A push writes one of the trimmed parts again, and has not committed yet.
   // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
   // Rule: trims-see-the-clean-store
-  const newest = (key: Key) => newestOf(replica, key)
-  const keys = {
-    newest,
-    newestFrom: (options: Parameters<ProgramState['newestFrom']>[0]) =>
-      newestPage(replica, options, (key) => log.newestDirtyVersion(key)).items,
+  const keys: TrimView = {
+    newest: (key) => newestOf(replica, key),
+    newestFrom: (options) => newestPage(replica, options, (key) => log.newestDirtyVersion(key)).items,
     seq: log.last,
   }
   const writes = trimStep(record.key, keys, replica.programRunner, new Budget(limits))

@@ -5,7 +5,7 @@
  */
 import { Budget } from '../../chain/background/budget.ts'
 import { deadKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
-import { trimStep } from '../../chain/collections/trims.ts'
+import { type TrimView, trimStep } from '../../chain/collections/trims.ts'
 import { evaluate } from '../../chain/commands/evaluate.ts'
 import { failure } from '../../chain/commands/refusals.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
@@ -93,7 +93,7 @@ const tombstone = (key: Key): Write => ({ key, value: null, expiresAtWallMs: asM
 function trimWrites(store: CleanStore, { seq }: Position, { limits, programRunner }: Rules): Write[] {
   const [record] = store.scan({ prefix: TRIMS, after: null, limit: 1 })
   if (record === undefined) return []
-  const keys: Parameters<typeof trimStep>[1] = {
+  const keys: TrimView = {
     newest: (key) => store.get(key),
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq,

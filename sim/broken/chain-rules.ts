@@ -169,7 +169,7 @@ export const CHAIN_RULES = {
   },
   'trims-see-the-clean-store': {
     rule: 'the head deletes a trimmed part only if the newest root, committed or not, does not use it',
-    mutant: { change: cleanVersionsOf, noticed: { seed: 1 } },
+    mutant: { change: withCleanVersions, noticed: { seed: 4 } },
   },
   'unpacked-without-tombstone': {
     rule: 'an entry that unpacks a collection and then ends it leaves a tombstone',
@@ -248,8 +248,8 @@ function withCleanStoreForPrograms(
   return context
 }
 
-function cleanVersionsOf(_newest: unknown, replica: Replica): (key: Key) => unknown {
-  return (key) => replica.store.get(key)
+function withCleanVersions(view: () => object, replica: Replica): object {
+  return { ...view(), newest: (key: Key) => replica.store.get(key) }
 }
 
 function ownedByTheSender(
