@@ -60,6 +60,12 @@ const PAUSE_MS = 70
 /** The time limit is checked at each page of a range scan, and after this many units of other work. */
 const COST_BETWEEN_LOOKS = 2000
 
+/** Parts of a collection that stay decoded in memory, so that a batch of commands writes each only once. */
+interface PartBuffer {
+  /** Writes the changed parts. */
+  flush(): void
+}
+
 type Item = Versioned & { readonly key: Key }
 
 /**
@@ -95,6 +101,7 @@ export class Space {
   mustPause = false
   #messageBytes = 0
   readonly #changes = new Changes()
+  #buffers: Map<Key, { readonly root: Uint8Array; readonly buffer: PartBuffer }> | null = null
   #scriptTime: TimeBudget | null = null
   #draws = 0
   #cost = 0
@@ -339,9 +346,26 @@ export class Space {
     }
   }
 
-  putRoot(key: Key, root: Root): void {
+  /**
+   * Writes the root of a collection.
+   *
+   * @param buffer - holds changed parts that belong to this root. Later commands of the batch get it from
+   * `bufferAt`, and it is flushed at the end if this is still the root. `undo` cannot restore a buffer, so a
+   * command must not fail once it has changed or set one.
+   */
+  putRoot(key: Key, root: Root, buffer?: PartBuffer): void {
     const expiresAtWallMs = this.item(key)?.expiresAtWallMs ?? ZERO
-    this.#change(key, { value: rootToBytes(root), version: this.#state.seq, expiresAtWallMs })
+    const value = rootToBytes(root)
+    this.#change(key, { value, version: this.#state.seq, expiresAtWallMs })
+    if (buffer === undefined) return
+    this.#buffers ??= new Map()
+    this.#buffers.set(key, { root: value, buffer })
+  }
+
+  /** Returns the buffer that was given with the current root of a key, if any. */
+  bufferAt(key: Key): PartBuffer | undefined {
+    const kept = this.#buffers?.get(key)
+    return kept !== undefined && kept.root === this.#changes.item(key)?.value ? kept.buffer : undefined
   }
 
   /** Stores a part of a collection. If the part is a member, watchers are shown the change. */
@@ -413,6 +437,7 @@ export class Space {
 
   /** The writes that are needed, one for each key. A key that was created and deleted again is left out. */
   get mutations(): Mutation[] {
+    for (const key of this.#buffers?.keys() ?? []) this.bufferAt(key)?.flush()
     return this.#changes.mutations((key) => this.#stored(key) !== null)
   }
 }

@@ -67,6 +67,7 @@ const add =
   (space, args, reply) => {
     const { options, pairs } = additionIn(args, given)
     const zset = stored(space, args) ?? newSortedSet(space, keyAt(args, 1))
+    if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let [added, changed] = [0, 0]
     let last: number | null = null
     for (const { name, score } of pairs) {
@@ -155,7 +156,7 @@ export function showRanks(
     for (let i = first; i < end; i++) {
       const index = isReverse ? first + end - 1 - i : i
       if (withScores && isNested) reply.array(2)
-      reply.bulkOf(leaf.bytes, leaf.nameStart(index), leaf.nameEnd(index))
+      reply.bulkOf(leaf.memory, leaf.nameStart(index), leaf.nameEnd(index))
       if (withScores) reply.double(leaf.score(index))
     }
   })

@@ -6,7 +6,8 @@
  * All leaves have the same depth. Each leaf except the top node has a member, and each inner node has at
  * least two children. The id of a node is never used again.
  *
- * An object of this class serves one command. It reads each node once, and `flush` writes each node once.
+ * An object of this class serves one batch of commands. It reads each node once, and `flush` writes each
+ * once.
  */
 import { type Branch, type Scored, TreeNode } from './tree-node.ts'
 
@@ -159,7 +160,7 @@ export class CountedTree {
   flush(): void {
     for (const id of this.#changed ?? []) {
       const node = this.#nodes.get(id)
-      this.#store.write(id, node === undefined ? null : new Uint8Array(node.bytes))
+      this.#store.write(id, node === undefined ? null : node.toBytes())
     }
     this.#changed = null
   }
@@ -168,7 +169,7 @@ export class CountedTree {
   #mendTop(): void {
     while (this.top.height > 0 && this.top.count === 1) this.top = this.dismantle(this.top.child(0))
     const { bytesMax, membersMax } = this.#limits.onlyLeaf
-    if (this.top.height === 0 && this.top.count <= membersMax && this.top.bytes.length <= bytesMax) return
+    if (this.top.height === 0 && this.top.count <= membersMax && this.top.byteLength <= bytesMax) return
     while (this.#isLarge(this.top)) {
       const old = this.top
       this.top = TreeNode.empty(old.height + 1)
@@ -218,11 +219,11 @@ export class CountedTree {
   }
 
   #isLarge(node: TreeNode): boolean {
-    return node.bytes.length > this.#bytesMax(node) && node.count >= 2 * countMin(node)
+    return node.byteLength > this.#bytesMax(node) && node.count >= 2 * countMin(node)
   }
 
   #isSmall(node: TreeNode): boolean {
-    return node.bytes.length < this.#bytesMax(node) / 4 || node.count < countMin(node)
+    return node.byteLength < this.#bytesMax(node) / 4 || node.count < countMin(node)
   }
 
   #bytesMax({ height }: TreeNode): number {

@@ -10,7 +10,6 @@
 import type { Budget } from '../../chain/background/budget.ts'
 import {
   MEMBERS,
-  numberText,
   PACKED_BYTES_MAX,
   PACKED_MEMBERS_MAX,
   POSITION_BYTES,
@@ -21,12 +20,12 @@ import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import type { Member } from '../../protocol/packed-members.ts'
 import { isCompact } from '../encodings.ts'
 import { latin1, textOf } from '../numbers.ts'
-import { fitting, idOf, memberPages, NO_VALUE, PartKeys, positionOf, rootAt, TOO_LONG } from '../parts.ts'
+import { idOf, memberPages, NO_VALUE, PartKeys, positionOf, rootAt, TOO_LONG } from '../parts.ts'
 import { ReplyError } from '../reply-error.ts'
 import type { Space } from '../space.ts'
 import { hasTrims, leaveTrim } from '../trims.ts'
 import { CountedTree, type NodeStore, type TreeLimits } from './counted-tree.ts'
-import { bytesOfIds, idsIn, type Scored, TreeNode } from './tree-node.ts'
+import { bytesOfIds, idsIn, idText, type Scored, TreeNode } from './tree-node.ts'
 
 /** A range of zero-based ranks. `to` is exclusive. */
 export interface Ranks {
@@ -56,9 +55,11 @@ const COST_OF_DESCENT = 0.5
 /** The units of work for a member that is read in order. */
 const COST_OF_VISIT = 0.4
 
+/** The most bytes that follow the letter in the key of a node or of a trim's job. */
+const ID_BYTES_MAX = 7
 /** The letter in the keys of nodes. */
 const NODE = 'n'
-const nodeSuffix = (id: number): string => NODE + numberText(id)
+const nodeSuffix = (id: number): string => NODE + idText(id)
 
 /** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
 export const scoreOf = (value: Uint8Array): number => Number(textOf(value))
@@ -91,14 +92,28 @@ export class SortedSet {
     this.size = size
     this.#isCompact = isLoose === 0
     this.#hasStale = wasTrimmed === 0 ? false : undefined
-    const nodes: NodeStore = {
-      read: (id) => space.item(this.#parts.of(nodeSuffix(id)))?.value ?? lostNode(),
+    const kept = space.bufferAt(key)
+    this.#tree =
+      kept instanceof CountedTree
+        ? kept
+        : new CountedTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? lostNode()), lastId)
+  }
+
+  #nodes(): NodeStore {
+    return {
+      read: (id) => this.#space.item(this.#parts.of(nodeSuffix(id)))?.value ?? lostNode(),
       write: (id, bytes) => {
-        const at = fitting(this.#parts.of(nodeSuffix(id)))
-        return bytes === null ? space.deleteItem(at) : space.putItem(at, bytes)
+        const part = this.#parts.of(nodeSuffix(id))
+        return bytes === null ? this.#space.deleteItem(part) : this.#space.putItem(part, bytes)
       },
     }
-    this.#tree = new CountedTree(nodes, LIMITS, new TreeNode(root.body ?? lostNode()), lastId)
+  }
+
+  /** @throws {ReplyError} the name is too long for a member of this set. */
+  checkName(name: string): void {
+    // The keys of all other parts must fit, too.
+    if (this.#parts.prefix.length + 1 + Math.max(POSITION_BYTES + name.length, ID_BYTES_MAX) > KEY_BYTES_MAX)
+      throw new ReplyError(TOO_LONG)
   }
 
   /** Returns the score of a member, or null if there is no such member. */
@@ -113,17 +128,9 @@ export class SortedSet {
     return score === null || this.#isStale({ name, score }) ? null : score
   }
 
-  /** Replaces whatever a key holds by a copy. @throws {ReplyError} a name is too long. */
-  copyTo(key: Key): void {
-    this.#space.delete(key)
-    const copy = newSortedSet(this.#space, key)
-    copy.fill(this.byPosition())
-    copy.#isCompact = this.#isCompact
-    copy.close()
-  }
-
   /** Counts the members that are less than the given one. A name of null is greater than every name. */
   countBelow(score: number, name: string | null): number {
+    this.#spendOnDescent(name ?? '')
     return this.#tree.countBelow(score, name)
   }
 
@@ -168,7 +175,7 @@ export class SortedSet {
   }
 
   /** Returns all members in the order of a scan. */
-  byPosition(): readonly Scored[] {
+  #byPosition(): readonly Scored[] {
     return this.slice({ from: 0, to: this.size })
       .map(({ name, score }) => ({ name, score, position: positionOf(name) }))
       .sort((a, b) => a.position - b.position || (a.name < b.name ? -1 : 1))
@@ -183,7 +190,7 @@ export class SortedSet {
    */
   *members(position: number, wanted: number): Generator<ScannedMember, void> {
     if (this.#tree.top.height === 0)
-      return yield* this.byPosition()
+      return yield* this.#byPosition()
         .map(memberOf)
         .filter((each) => each.position >= position)
     const prefix = this.#parts.of(MEMBERS.zset)
@@ -213,15 +220,15 @@ export class SortedSet {
   }
 
   /**
-   * Adds a member, or gives it another score.
+   * Adds a member, or gives it another score. Changes of the tree cannot be undone, so a command must pass
+   * all its new names to `checkName` before its first change.
    *
    * @param old - what `score` returns for the member.
-   * @throws {ReplyError} its name is too long.
    */
   set(name: string, score: number, old: number | null): void {
     const wasPacked = this.#isPacked
     this.#record(name, score, old !== null)
-    this.#space.spend(COST_OF_DESCENT)
+    this.#spendOnDescent(name)
     if (old !== null) this.#tree.remove({ name, score: old })
     this.#tree.insert({ name, score: score + 0 }) // This turns -0 into 0.
     if (wasPacked && !this.#isPacked)
@@ -229,21 +236,32 @@ export class SortedSet {
   }
 
   /**
-   * Fills an empty set. The names must be distinct. Watchers are shown the members in the given order.
+   * Fills a new set, and writes it. The names must be distinct. Watchers are shown them in the given order.
    *
    * @throws {ReplyError} a name is too long.
    */
   fill(members: readonly Scored[]): void {
-    if (members.some(({ name }) => name.length > KEY_BYTES_MAX)) throw new ReplyError(TOO_LONG)
+    for (const { name } of members) this.checkName(name)
     this.#space.spend(members.length * COST_OF_DESCENT)
     this.#tree.fill(members.map(({ name, score }) => ({ name, score: score + 0 })).sort(byScore))
     for (const { name, score } of members) this.#record(name, score, false)
+    this.#tree.flush()
+    this.#space.putRoot(this.#key, this.#newRoot())
+  }
+
+  /** Replaces the value of another key by a copy. @throws {ReplyError} a name is too long for that key. */
+  copyTo(key: Key): void {
+    this.#space.delete(key)
+    const copy = newSortedSet(this.#space, key)
+    copy.#isCompact = this.#isCompact
+    copy.fill(this.#byPosition())
   }
 
   /** @returns whether there was such a member. */
   delete(name: string): boolean {
     const score = this.score(name)
     if (score === null) return false
+    this.#spendOnDescent(name)
     this.#tree.remove({ name, score })
     this.#record(name, null, true)
     return true
@@ -286,7 +304,7 @@ export class SortedSet {
     const subtrees = idsIn(job)
     do {
       const node = this.#dismantleLast(subtrees)
-      budget.spend(this.#parts.prefix.length + node.bytes.length)
+      budget.spend(this.#parts.prefix.length + node.byteLength)
       for (const { name } of node.height === 0 ? node.slice() : []) {
         const [part, score] = [this.#partOf(name), this.#scoreInPart(name)]
         // The member may have been added again since the trim, even with the same score.
@@ -305,33 +323,41 @@ export class SortedSet {
     return node
   }
 
-  /** Writes the changed nodes and the root. Call this after any change. An empty set is deleted instead. */
+  /**
+   * Writes the root, or deletes an empty set. Call this after any change, when the command can no longer
+   * fail. The changed nodes are written at the end of the batch of commands.
+   */
   close(): void {
-    if (this.size === 0) {
-      this.#space.delete(this.#key)
-      if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#parts.prefix)
-      return
-    }
-    const tree = this.#tree
-    tree.flush()
-    this.#space.putRoot(this.#key, {
+    if (this.size > 0) return this.#space.putRoot(this.#key, this.#newRoot(), this.#tree)
+    this.#space.delete(this.#key)
+    if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#parts.prefix)
+  }
+
+  #newRoot(): Root {
+    const { top, lastId } = this.#tree
+    const counts = [this.size, Number(!this.#isCompact), lastId, Number(this.#mayHaveStale())]
+    return {
       type: 'zset',
       born: this.#root.born,
-      counts: [this.size, Number(!this.#isCompact), tree.lastId, Number(this.#mayHaveStale())],
-      body: tree.top.bytes,
+      counts,
+      body: top.memory.subarray(0, top.byteLength),
       isPacked: this.#isPacked,
-    })
+    }
   }
 
   /** Counts the change of a member, and writes its score part or a note. A score of null removes it. */
   #record(name: string, score: number | null, existed: boolean): void {
-    const [part, value] = [fitting(this.#partOf(name)), score === null ? null : scoreValue(score)]
+    const [part, value] = [this.#partOf(name), score === null ? null : scoreValue(score)]
     if (this.#isPacked) this.#space.note(part, value, existed)
     else if (value === null) this.#space.deleteItem(part)
     else this.#space.putItem(part, value)
     if (value === null) this.#deleted++
     this.size += Number(value !== null) - Number(existed)
     if (!existed) this.#isCompact &&= isCompact('zset', { size: this.size, name, value: NO_VALUE })
+  }
+
+  #spendOnDescent(name: string): void {
+    this.#space.spendOnItem(name.length * this.#tree.top.height, COST_OF_DESCENT)
   }
 
   #scoreInPart(name: string): number | null {
@@ -366,7 +392,7 @@ export function sortedSetAt(space: Space, key: Key): SortedSet | null {
 
 /** Creates an empty sorted set for a key that is absent. */
 export const newSortedSet = (space: Space, key: Key): SortedSet =>
-  new SortedSet(space, key, { type: 'zset', born: space.seq, counts: [], body: TreeNode.empty(0).bytes })
+  new SortedSet(space, key, { type: 'zset', born: space.seq, counts: [], body: TreeNode.empty(0).toBytes() })
 
 /**
  * Replaces the value of a key by a sorted set of members with distinct names, or deletes it if there are
@@ -376,10 +402,7 @@ export const newSortedSet = (space: Space, key: Key): SortedSet =>
  */
 export function storeSorted(space: Space, key: Key, members: readonly Scored[]): void {
   space.delete(key)
-  if (members.length === 0) return
-  const zset = newSortedSet(space, key)
-  zset.fill(members)
-  zset.close()
+  if (members.length > 0) newSortedSet(space, key).fill(members)
 }
 
 /**

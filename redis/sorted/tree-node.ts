@@ -6,7 +6,7 @@
  *     in a leaf         score (8 bytes), length of the name (2), name
  *     in an inner node  the same, then the id of a child (6) and the number of members below that child (4)
  */
-import { textOf } from '../numbers.ts'
+import { latin1, textOf } from '../numbers.ts'
 
 /** A member of a sorted set. Members are ordered by score and, where scores are equal, by name. */
 export interface Scored {
@@ -27,13 +27,18 @@ const SCORE_BYTES = 8
 const NAME_AT = SCORE_BYTES + 2
 const ID_BYTES = 6
 const SIZE_BYTES = 4
+/** A node that grows gets this much spare room, so that it is not copied for each new entry. */
+const SPARE_BYTES = 64
+
+/** Converts scores. A `DataView` for each node would cost more than the search in it. */
+const scratch = new DataView(new ArrayBuffer(SCORE_BYTES))
 
 export class TreeNode {
   readonly height: number
+  /** The encoded node. After a change it may be followed by spare room. */
   #bytes: Uint8Array
-  #view: DataView
   /** The offset of each entry, and then the length of the node. */
-  #starts: number[]
+  readonly #starts = [1]
   /** True while the bytes belong to the store. They are copied before the first change. */
   #isShared = true
   /** The number of bytes that follow the name in each entry. */
@@ -43,17 +48,26 @@ export class TreeNode {
     this.height = bytes[0] ?? 0
     this.#tailBytes = this.height === 0 ? 0 : ID_BYTES + SIZE_BYTES
     this.#bytes = bytes
-    this.#view = viewOf(bytes)
-    this.#starts = this.#findStarts()
+    this.#findStarts(0, bytes.length)
   }
 
   static empty(height: number): TreeNode {
     return new TreeNode(Uint8Array.of(height))
   }
 
-  /** The encoded node. After a change it lies in Node's buffer pool, so copy it before you keep it. */
-  get bytes(): Uint8Array {
+  /** The memory to which `nameStart` and `nameEnd` refer. */
+  get memory(): Uint8Array {
     return this.#bytes
+  }
+
+  get byteLength(): number {
+    return this.#start(this.count)
+  }
+
+  /** Returns the encoded node. Later changes of the node do not affect the result. */
+  toBytes(): Uint8Array {
+    this.#isShared = true
+    return this.#bytes.subarray(0, this.byteLength)
   }
 
   /** The number of entries. */
@@ -62,10 +76,14 @@ export class TreeNode {
   }
 
   score(index: number): number {
-    return this.#view.getFloat64(this.#start(index))
+    const bytes = this.#bytes
+    const at = this.#start(index)
+    scratch.setInt32(0, int32At(bytes, at))
+    scratch.setInt32(4, int32At(bytes, at + 4))
+    return scratch.getFloat64(0)
   }
 
-  /** Returns the offset in `bytes` at which the name of an entry begins. */
+  /** Returns the offset in `memory` at which the name of an entry begins. */
   nameStart(index: number): number {
     return this.#start(index) + NAME_AT
   }
@@ -91,12 +109,12 @@ export class TreeNode {
 
   /** Returns the id of a child of an inner node. */
   child(index: number): number {
-    return idAt(this.#view, this.nameEnd(index))
+    return idAt(this.#bytes, this.nameEnd(index))
   }
 
   /** Returns the number of members below a child of an inner node. */
   size(index: number): number {
-    return this.#view.getUint32(this.#start(index + 1) - SIZE_BYTES)
+    return int32At(this.#bytes, this.#start(index + 1) - SIZE_BYTES) >>> 0
   }
 
   /** Returns the number of members in or below the first `count` entries, by default all. */
@@ -152,82 +170,109 @@ export class TreeNode {
 
   /** Sets the number of members below a child of an inner node. */
   resize(index: number, size: number): void {
-    if (this.#isShared) this.#adopt(Buffer.from(this.#bytes))
-    this.#view.setUint32(this.#start(index + 1) - SIZE_BYTES, size)
+    this.#reserve(this.byteLength)
+    writeNumber(this.#bytes, this.#start(index + 1) - SIZE_BYTES, size, SIZE_BYTES)
   }
 
   /** Replaces the entries from index `from` up to `to`. An inner node takes branches. */
   splice(from: number, to: number, entries: readonly (Scored | Branch)[] = []): void {
-    const old = this.#bytes
-    const start = this.#start(from)
+    const { byteLength } = this
     const end = this.#start(to)
-    let added = 0
-    for (const { name } of entries) added += NAME_AT + name.length + this.#tailBytes
-    const bytes = Buffer.allocUnsafe(Math.max(old.length, old.length + added - (end - start)))
-    bytes.set(old)
-    bytes.copyWithin(start + added, end, old.length)
-    let at = start
-    for (const entry of entries) at = writeEntry(bytes, at, entry)
-    this.#adopt(added >= end - start ? bytes : bytes.subarray(0, at + old.length - end))
+    let at = this.#start(from)
+    let newEnd = at
+    for (const { name } of entries) newEnd += NAME_AT + name.length + this.#tailBytes
+    const length = byteLength + newEnd - end
+    this.#reserve(Math.max(byteLength, length))
+    this.#bytes.copyWithin(newEnd, end, byteLength)
+    for (const entry of entries) at = writeEntry(this.#bytes, at, entry)
+    this.#findStarts(from, length)
   }
 
   /** Appends all entries of a node of the same height. */
   append(other: TreeNode): void {
-    this.#adopt(Buffer.concat([this.#bytes, other.#bytes.subarray(1)]))
+    const added = other.#bytes.subarray(1, other.byteLength)
+    const { byteLength } = this
+    this.#reserve(byteLength + added.length)
+    this.#bytes.set(added, byteLength)
+    this.#findStarts(this.count, byteLength + added.length)
   }
 
   /** Moves the entries from `index` on to a new node, and returns that node. */
   splitOff(index: number): TreeNode {
     const at = this.#start(index)
-    const rest = new TreeNode(Buffer.concat([Uint8Array.of(this.height), this.#bytes.subarray(at)]))
-    this.#adopt(Buffer.from(this.#bytes.subarray(0, at)))
-    return rest
+    // The byte before the first moved entry becomes the height.
+    const rest = new Uint8Array(this.#bytes.subarray(at - 1, this.byteLength))
+    rest[0] = this.height
+    this.#bytes = new Uint8Array(this.#bytes.subarray(0, at))
+    this.#findStarts(index, at)
+    return new TreeNode(rest)
   }
 
   #start(index: number): number {
     return this.#starts[index] as number
   }
 
-  #adopt(bytes: Uint8Array): void {
-    this.#bytes = bytes
-    this.#view = viewOf(bytes)
-    this.#starts = this.#findStarts()
+  /** Makes sure that the node has at least `length` bytes of memory of its own. */
+  #reserve(length: number): void {
+    const old = this.#bytes
+    if (!this.#isShared && length <= old.length) return
+    this.#bytes = new Uint8Array(length <= old.length ? old.length : length + SPARE_BYTES)
+    this.#bytes.set(old)
     this.#isShared = false
   }
 
-  #findStarts(): number[] {
-    const view = this.#view
-    const { length } = this.#bytes
+  /** Finds the offsets of the entries after index `from`, in a node of `length` bytes. */
+  #findStarts(from: number, length: number): void {
+    const bytes = this.#bytes
+    const starts = this.#starts
     const fixedBytes = NAME_AT + this.#tailBytes
-    const starts = [1]
-    for (let at = 1; at < length; ) {
-      at += fixedBytes + view.getUint16(at + SCORE_BYTES)
-      starts.push(at)
-    }
-    return starts
+    let index = from
+    for (let at = this.#start(from); at < length; starts[++index] = at)
+      at += fixedBytes + uint16At(bytes, at + SCORE_BYTES)
+    if (starts.length > index + 1) starts.length = index + 1
   }
 }
 
-const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-
 /** @returns the offset behind the entry. */
-function writeEntry(bytes: Buffer, start: number, entry: Scored | Branch): number {
+function writeEntry(bytes: Uint8Array, start: number, entry: Scored | Branch): number {
   const { name, score } = entry
-  let at = bytes.writeUInt16BE(name.length, bytes.writeDoubleBE(score, start))
+  scratch.setFloat64(0, score)
+  for (let i = 0; i < SCORE_BYTES; i++) bytes[start + i] = scratch.getUint8(i)
+  let at = writeNumber(bytes, start + SCORE_BYTES, name.length, NAME_AT - SCORE_BYTES)
   for (let i = 0; i < name.length; i++) bytes[at++] = name.charCodeAt(i)
-  return 'child' in entry ? bytes.writeUInt32BE(entry.size, bytes.writeUIntBE(entry.child, at, ID_BYTES)) : at
+  if (!('child' in entry)) return at
+  return writeNumber(bytes, writeNumber(bytes, at, entry.child, ID_BYTES), entry.size, SIZE_BYTES)
 }
 
-/** Encodes a list of ids of nodes. */
-export function bytesOfIds(ids: readonly number[]): Uint8Array {
-  const bytes = Buffer.alloc(ids.length * ID_BYTES)
-  for (const [i, id] of ids.entries()) bytes.writeUIntBE(id, i * ID_BYTES, ID_BYTES)
-  return bytes
+/** Writes an integer of `length` bytes, the highest byte first. @returns the offset behind it. */
+function writeNumber(bytes: Uint8Array, at: number, number: number, length: number): number {
+  for (let i = length - 1, rest = number; i >= 0; i--, rest = Math.floor(rest / 0x100))
+    bytes[at + i] = rest & 0xff
+  return at + length
 }
 
-export function idsIn(bytes: Uint8Array): number[] {
-  const view = viewOf(bytes)
-  return Array.from({ length: bytes.length / ID_BYTES }, (_, i) => idAt(view, i * ID_BYTES))
+const uint16At = (bytes: Uint8Array, at: number): number =>
+  ((bytes[at] as number) << 8) | (bytes[at + 1] as number)
+const int32At = (bytes: Uint8Array, at: number): number =>
+  (uint16At(bytes, at) << 16) | uint16At(bytes, at + 2)
+const idAt = (bytes: Uint8Array, at: number): number =>
+  uint16At(bytes, at) * 2 ** 32 + (int32At(bytes, at + 2) >>> 0)
+
+/** Encodes an id with one character for each byte. */
+export function idText(id: number): string {
+  const high = Math.floor(id / 2 ** 32)
+  return String.fromCharCode(
+    high >>> 8,
+    high & 0xff,
+    id >>> 24,
+    (id >>> 16) & 0xff,
+    (id >>> 8) & 0xff,
+    id & 0xff,
+  )
 }
 
-const idAt = (view: DataView, at: number): number => view.getUint16(at) * 2 ** 32 + view.getUint32(at + 2)
+/** Encodes a list of ids. */
+export const bytesOfIds = (ids: readonly number[]): Uint8Array => latin1(ids.map(idText).join(''))
+
+export const idsIn = (bytes: Uint8Array): number[] =>
+  Array.from({ length: bytes.length / ID_BYTES }, (_, i) => idAt(bytes, i * ID_BYTES))

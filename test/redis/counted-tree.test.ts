@@ -17,7 +17,7 @@ class Stored {
 
   constructor(limits: TreeLimits) {
     this.#limits = limits
-    this.tree = this.#open(TreeNode.empty(0).bytes, 0)
+    this.tree = this.#open(TreeNode.empty(0).toBytes(), 0)
   }
 
   #open(top: Uint8Array, lastId: number): CountedTree {
@@ -30,7 +30,7 @@ class Stored {
 
   commit(): void {
     this.tree.flush()
-    this.tree = this.#open(new Uint8Array(this.tree.top.bytes), this.tree.lastId)
+    this.tree = this.#open(new Uint8Array(this.tree.top.toBytes()), this.tree.lastId)
   }
 
   /** Deletes a removed subtree. @returns its members. */
@@ -49,7 +49,7 @@ class Stored {
         node.height === 0 ? [1, this.#limits.leafBytesMax] : [2, this.#limits.innerBytesMax]
       if (!isTop || node.height > 0) {
         check('too few entries', node.count >= countMin)
-        check('too large', node.bytes.length <= bytesMax || node.count < 2 * countMin)
+        check('too large', node.byteLength <= bytesMax || node.count < 2 * countMin)
       }
       if (node.height === 0) return void members.push(...node.slice())
       for (const [i, separator] of node.slice().entries()) {

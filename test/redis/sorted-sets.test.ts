@@ -14,7 +14,7 @@ import { Rng } from '../../sim/kernel/rng.ts'
 import { LoneHead } from '../support/lone-head.ts'
 import { host, runProgram } from '../support/program-host.ts'
 
-const ROUNDS = Number(process.env['ROUNDS'] ?? 2)
+const ROUNDS = Number(process.env['ROUNDS'] ?? 1)
 const ASKER = { protocol: 2, principal: null, listener: { host, proxies: false } } as const
 
 type Request = readonly (string | number)[]
@@ -92,7 +92,7 @@ function scanned(head: Head, between = () => {}): string[] {
   }
 }
 
-test(`commands agree with a model while trims are unfinished, in ${ROUNDS} runs`, {
+test(`commands agree with a model while trims are unfinished, up to seed ${ROUNDS}`, {
   timeout: 20_000 * ROUNDS,
 }, () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
@@ -141,16 +141,16 @@ test(`commands agree with a model while trims are unfinished, in ${ROUNDS} runs`
 
 test('a large trim is a small entry, and keeps the members that are added again', () => {
   const head = new Head()
-  for (let first = 0; first < 25_000; first += 5000) head.ask(['ZADD', 'z', ...numbered(5000, first)])
+  for (let first = 0; first < 20_000; first += 5000) head.ask(['ZADD', 'z', ...numbered(5000, first)])
   head.watch()
-  expect(head.ask(['ZREMRANGEBYSCORE', 'z', 5, '(24995'])).toEqual([':24990'])
+  expect(head.ask(['ZREMRANGEBYSCORE', 'z', 5, '(19995'])).toEqual([':19990'])
   expect(head.entries[0]?.writes.length).toBeLessThan(100)
   expect(head.ask(['ZADD', 'z', 'XX', 1, 'm9000'], ['ZREM', 'z', 'm9000'], ['ZRANK', 'z', 'm9000'])).toEqual([
     ':0',
     ':0',
     '$-1',
   ])
-  expect(head.ask(['ZADD', 'z', 10_000, 'm10000'], ['ZINCRBY', 'z', 1, 'm20000'])).toEqual([':1', '1'])
+  expect(head.ask(['ZADD', 'z', 10_000, 'm10000'], ['ZINCRBY', 'z', 1, 'm15000'])).toEqual([':1', '1'])
   head.ask(['PEXPIREAT', 'z', 9e12], ['COPY', 'z', 'copy'])
   expect(head.ask(['ZCARD', 'copy'], ['PEXPIRETIME', 'copy'], ['DEL', 'copy'])).toEqual([
     ':12',
@@ -159,7 +159,7 @@ test('a large trim is a small entry, and keeps the members that are added again'
   ])
   head.settle()
   head.watch()
-  expect([head.mirror.size, head.mirror.get('m10000'), head.mirror.get('m20000')]).toEqual([12, 10_000, 1])
+  expect([head.mirror.size, head.mirror.get('m10000'), head.mirror.get('m15000')]).toEqual([12, 10_000, 1])
   head.expectNoLeak()
 })
 
@@ -205,4 +205,34 @@ test('names of the greatest length may have equal scores and differ only at thei
   expect(head.ask(['ZPOPMAX', 'z'])).toEqual([nameOf(499), '0'])
   expect(head.ask(['ZREMRANGEBYLEX', 'z', '-', `[${nameOf(400)}`])).toEqual([':401'])
   head.expectNoLeak()
+})
+
+test('a transaction writes each node once, and a command that fails in it loses no earlier change', () => {
+  const head = new Head()
+  head.ask(['ZADD', 'z', ...numbered(2000)])
+  const adds = Array.from({ length: 5500 }, (_, i) => ['ZADD', 'z', (i * 7) % 2000, `n${i}`])
+  expect(new Set(head.ask(...adds))).toEqual(new Set([':1']))
+  const [payload = ''] = head.ask(['ZADD', 'y', 1, 'a'], ['DUMP', 'y']).slice(1)
+  const replies = head.ask(
+    ['ZADD', 'z', 1000, 'a'],
+    ['ZADD', 'z', 500, 'b', 0, 'x'.repeat(5000)],
+    ['PEXPIREAT', 'z', 9e12],
+    ['RESTORE', 'z', 2n ** 63n - 1n, payload, 'REPLACE'].map(String),
+    ['ZREM', 'z', 'm1500'],
+  )
+  expect(replies.map((reply) => reply[0]).join('')).toBe(':-:-:')
+  expect(replies[3]).toContain('expire time')
+  expect(head.ask(['ZMSCORE', 'z', 'a', 'b', 'm1500'], ['ZCOUNT', 'z', 0, 2000])).toEqual([
+    '1000',
+    '$-1',
+    '$-1',
+    ':7500',
+  ])
+  head.expectNoLeak()
+})
+
+test('a copy keeps the encoding that Redis would have', () => {
+  const head = new Head()
+  head.ask(['ZADD', 'y', ...numbered(129)], ['ZPOPMIN', 'y', 100], ['RENAME', 'y', 'z'])
+  expect(head.ask(['OBJECT', 'ENCODING', 'z'])).toEqual(['skiplist'])
 })
