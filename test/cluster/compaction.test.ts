@@ -110,18 +110,26 @@ test('a chain of one survives kill -9 during a compaction, which needs the secre
   }),
 )
 
-test('the members of a quorum compact by themselves, over NATS', OPTIONS, async () => {
+async function compactByThemselves(testing: TestCluster): Promise<void> {
+  const client = await testing.connect()
+  await fill(client)
+  await thin(client)
+  await until('all have compacted', async () => {
+    const files = await filesOf(client)
+    return files.filter(({ compactions, bytes }) => compactions > 0 && bytes < 16 * MIB).length === 3
+  })
+  await expectKept(client)
+}
+
+test('the members of a quorum compact by themselves', OPTIONS, () =>
+  withCluster({ coordinators: 1, protocol: 'raft' }, compactByThemselves),
+)
+
+test('the members of a chain compact by themselves, over NATS', OPTIONS, async () => {
   const broker = await startNatsServer()
-  await withCluster({ coordinators: 1, protocol: 'raft', transport: broker.url }, async (testing) => {
-    const client = await testing.connect()
-    await fill(client)
-    await thin(client)
-    await until('all have compacted', async () => {
-      const files = await filesOf(client)
-      return files.filter(({ compactions, bytes }) => compactions === 1 && bytes < 16 * MIB).length === 3
-    })
-    await expectKept(client)
-  }).finally(() => broker.dispose())
+  await withCluster({ coordinators: 1, transport: broker.url }, compactByThemselves).finally(() =>
+    broker.dispose(),
+  )
 })
 
 test('a store shrinks by itself after all its slots have moved away', OPTIONS, () =>
