@@ -129,12 +129,16 @@ function numberAt(bytes: Uint8Array, at: number): number {
 
 /** Encodes a number from 0 to 2^53 - 1 as seven one-byte characters. The strings sort like the numbers. */
 export function numberText(number: number): string {
-  let text = ''
-  for (let rest = number, i = 0; i < NUMBER_BYTES; i++) {
-    text = String.fromCharCode(rest % 0x100) + text
-    rest = Math.floor(rest / 0x100)
-  }
-  return text
+  const [high, low] = [Math.floor(number / 2 ** 32), number >>> 0]
+  return String.fromCharCode(
+    high >>> 16,
+    (high >>> 8) & 0xff,
+    high & 0xff,
+    low >>> 24,
+    (low >>> 16) & 0xff,
+    (low >>> 8) & 0xff,
+    low & 0xff,
+  )
 }
 
 /**
