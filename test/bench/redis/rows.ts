@@ -61,7 +61,7 @@ const read = (title: string, target: number, data: () => string[], request: stri
   data,
 })
 const write = (title: string, ...requests: string[]): Row => ({ name: nameOf(title), title, requests })
-const nameOf = (text: string): string => text.split(' ')[0]?.toLowerCase() ?? ''
+const nameOf = (text: string): string => text.split(/[ ,]/)[0]?.toLowerCase() ?? ''
 
 export const ROWS: readonly Row[] = [
   ...withBothKeys(read('GET', 0.45, strings, `GET {string}:${ANY}`)),
