@@ -173,7 +173,7 @@ export const CHAIN_RULES = {
   },
   'unpacked-without-tombstone': {
     rule: 'an entry that unpacks a collection and then ends it leaves a tombstone',
-    mutant: { change: () => false, noticed: { seed: 1 } },
+    mutant: { change: () => false, noticed: { seed: 4 } },
   },
   'borrowed-sessions': {
     rule: 'only its owner can use a client session',
