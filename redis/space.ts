@@ -191,7 +191,7 @@ export class Space {
    * Checks the time limit, and asks a long read to pause if its time is up.
    * @throws {ProgramStopped} the batch of commands has taken too long.
    */
-  #lookAtTime(): void {
+  lookAtTime(): void {
     this.#looksAtCost = this.#cost + COST_BETWEEN_LOOKS
     const usedMs = this.#usedMs()
     if (this.mayPause && !this.mustPause) this.mustPause = usedMs > PAUSE_MS
@@ -214,7 +214,7 @@ export class Space {
    */
   spend(cost: number): void {
     this.#count(cost)
-    if (this.#cost > this.#looksAtCost) this.#lookAtTime()
+    if (this.#cost > this.#looksAtCost) this.lookAtTime()
   }
 
   #count(cost: number): void {
@@ -407,7 +407,7 @@ export class Space {
    */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
-      this.#lookAtTime()
+      this.lookAtTime()
       const page = { prefix, after: from, limit }
       const stored = inStore(() => this.#state.newestFrom(page))
       this.spend(COST_OF_PAGE + COST_OF_WALKED * stored.length)

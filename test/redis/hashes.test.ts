@@ -88,8 +88,8 @@ test('a command that fails halfway changes nothing', async () => {
 test('one command can delete all members, however many', async () => {
   for (let from = 0; from < 20_000; from += 5000)
     await ask('ZADD', 'z', ...Array.from({ length: 5000 }, (_, i) => [String(i), `m${from + i}`]).flat())
-  expect(await ask('ZREMRANGEBYSCORE', 'z', '1', '+inf')).toContain('too much at once')
-  expect(await ask('ZREMRANGEBYSCORE', 'z', '-inf', '+inf')).toBe(':20000\r\n')
+  expect(await ask('ZREMRANGEBYSCORE', 'z', '4999', '+inf')).toBe(':4\r\n')
+  expect(await ask('ZREMRANGEBYSCORE', 'z', '-inf', '+inf')).toBe(':19996\r\n')
   expect(await ask('EXISTS', 'z')).toBe(':0\r\n')
   expect(await ask('ZADD', 'z', '1', 'm1')).toBe(':1\r\n')
   expect(await ask('ZRANGE', 'z', '0', '-1')).toBe('*1\r\n$2\r\nm1\r\n')

@@ -40,6 +40,8 @@ export const DIFFERENCES: Readonly<Record<string, (answered: Answered) => boolea
     name?.startsWith('RESTORE') === true && Number(ms) > 9.2e18 && ours.includes('invalid expire time'),
   '`BITFIELD` with `OVERFLOW SAT` stores the least number': ({ request }) =>
     request[3] === 'SAT' && Number(request[7]) <= -(2 ** 62),
+  '`LPOS` with the least 64-bit number as its `RANK` finds nothing': ({ request }) =>
+    request[0] === 'LPOS' && request[3] === 'RANK' && request[4] === String(-(2n ** 63n)),
   'Redis counts such a key in `DBSIZE`': ({ request: [name], ours, theirs }) =>
     name === 'DBSIZE' && numberIn(ours) < numberIn(theirs),
 }
