@@ -75,7 +75,7 @@ function inTransaction(text: string): string | null {
   return ['MULTI', 'SET changed 1', ...changes, text, 'EXEC'].join(';')
 }
 
-function measure(text: string, size: number, { leavesGarbage }: Group) {
+function measure(text: string, size: number, { leavesGarbage }: Pick<Group, 'leavesGarbage'>) {
   const server = servers.get(size)
   if (server === undefined) throw new Error(`no server has collections of ${size}`)
   return server.measure(requestsIn(text), { withBackground: leavesGarbage !== true })
@@ -110,6 +110,14 @@ const GROUPS = groupsFor(LARGE)
 const BOUNDED = GROUPS.filter(({ isException, isRefused }) => !isException && !isRefused)
 const EXCEPTIONS = GROUPS.filter(({ isException }) => isException)
 const REFUSED = GROUPS.filter(({ isRefused }) => isRefused)
+
+test.each([{}, { leavesGarbage: true } as const])(
+  'a write is counted, and then undone: %o',
+  async (group) => {
+    expect((await measure('SETRANGE new 50000 x', SMALL, group)).bytes).toBeGreaterThan(50_000)
+    expect((await measure('GET new', SMALL, group)).bytes).toBeLessThan(100)
+  },
+)
 
 test.each(BOUNDED)('$title: the cost is $bound at most', async (group) => {
   expect(failuresIn(await verdictsOf(group, LARGE))).toEqual([])

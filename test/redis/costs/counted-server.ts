@@ -6,7 +6,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 import type { ScanOptions } from '../../../chain/store/clean-store.ts'
 import type { Versioned } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { asChainId, asMillis, type Key } from '../../../protocol/ids.ts'
 import { SleepWatch } from '../../../protocol/sleep-watch.ts'
 import type { Timers } from '../../../protocol/timers.ts'
 import { LocalStore } from '../../../redis/local-store.ts'
@@ -148,10 +148,13 @@ export async function startCountedServer(): Promise<CountedServer> {
     return [...replies, ...(await askAll(rest))]
   }
 
+  /** Returns the newest committed seq. Asking the server for it also applies the entries that it has delayed. */
+  const applied = (): number => solo.listener.store.committed(asChainId('c0'))
+
   /** Ticks until the head writes nothing more. */
   async function finishBackground(): Promise<void> {
-    for (let seq = -1; seq !== store.meta.applied.seq; ) {
-      seq = store.meta.applied.seq
+    for (let seq = -1; seq !== applied(); ) {
+      seq = applied()
       for (const { run } of [...periodic]) run()
       for (let i = 0; i < COMMIT_ITERATIONS; i++) await nextIteration()
     }
@@ -163,10 +166,10 @@ export async function startCountedServer(): Promise<CountedServer> {
       if (error !== null) throw new Error(`${words[0]} ${words[1]}: ${error}`)
     },
     async measure(requests, { withBackground }) {
+      const seq = applied()
       store.begin()
-      const { seq } = store.meta.applied
       const error = errorIn((await askAll(requests)).join(''))
-      if (withBackground && store.meta.applied.seq !== seq) await finishBackground()
+      if (applied() !== seq && withBackground) await finishBackground()
       const { items, bytes } = store.cost
       store.undo()
       if (solo.bugs.length > 0) throw solo.bugs[0]
