@@ -113,6 +113,7 @@ const LONG = new RegExp(
     'coordinator/raft/cluster',
     'chain/random-walk',
     'explore/move',
+    'redis/costs',
     'cluster/(membership|power-cut|other-cluster|runbook)',
   ].join('|')})`,
 )
