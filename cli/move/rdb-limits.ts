@@ -1,4 +1,5 @@
 /** Explains why a Redis key cannot be stored here. */
+
 import {
   type CollectionType,
   isReserved,
@@ -11,6 +12,7 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { areaOf, DATABASES, inDatabase } from '../../redis/databases.ts'
 import type { RdbKey } from '../../redis/rdb/items.ts'
 import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
+import { ID_BYTES_MAX } from '../../redis/sorted/sorted-set.ts'
 
 /**
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many
@@ -53,7 +55,9 @@ export function refusalOfKey(item: RdbKey): string | null {
 export function refusalOfMember(key: Key, type: CollectionType, member: RdbMember): string | null {
   const [name, value, expiresAt] = member
   if (expiresAt !== undefined) return FIELDS_EXPIRE
-  if (PART_BYTES + key.length + ID_BYTES[type] + name.length > KEY_BYTES_MAX)
+  // The nodes of a sorted set have keys, too.
+  const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? ID_BYTES_MAX : 0)
+  if (PART_BYTES + key.length + idBytes > KEY_BYTES_MAX)
     return 'its name and the name of a member are too long together'
   if (value.length <= VALUE_BYTES_MAX) return null
   return `a member has ${value.length} bytes; the limit is ${VALUE_BYTES_MAX}`

@@ -56,7 +56,7 @@ const COST_OF_DESCENT = 0.5
 const COST_OF_VISIT = 0.4
 
 /** The most bytes that follow the letter in the key of a node or of a trim's job. */
-const ID_BYTES_MAX = 7
+export const ID_BYTES_MAX = 7
 /** The letter in the keys of nodes. */
 const NODE = 'n'
 const nodeSuffix = (id: number): string => NODE + idText(id)

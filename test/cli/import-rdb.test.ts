@@ -191,9 +191,9 @@ describe('import', () => {
       await redis.set(`${name}0`, text(VALUE_BYTES_MAX + more))
       await redis.hset(`${name}1`, 'short', 'v', text(4068 + more), 'v')
       await redis.sadd(`${name}2`, 'short', text(4068 + more))
-      await redis.zadd(`${name}3`, 1, 'short', 2, text(4064 + more))
+      await redis.zadd(`${name}3`, 1, 'short', 2, text(4068 + more))
       await redis.rpush(text(4068 + more, `${name}4`), 'v')
-      await redis.rpush(`${name}5`, text(VALUE_BYTES_MAX - 30 + more), 'short')
+      await redis.rpush(`${name}5`, text(VALUE_BYTES_MAX + more), 'short')
     }
     await redis.set('', 'v')
     await redis.set('\0catenary\0x', 'v')
