@@ -129,5 +129,6 @@ const hasRoom = ({ operations }: RedisGroup): boolean =>
 function manyWords(rng: Rng, token: string): string[] {
   const count = PACKED_MEMBERS_MAX + rng.between(-3, 1)
   const names = Array.from({ length: count }, (_, i) => `f${i}`)
+  if (token === '$manyScores') return names.flatMap((name) => ['0', name])
   return token === '$many' ? names : names.flatMap((name) => [name, '1'])
 }

@@ -4,7 +4,8 @@
  *
  * - `$a`, `$b`: keys of the group's type; `$s`: a string; `$n`: a counter; `$k`: any of them;
  * - `$v`: a value that no other command has; `$m`: a member or field; `$dump`: a payload of DUMP;
- * - `$many`, `$manyFields`: about as many members, or fields with values, as a packed collection can have;
+ * - `$many`, `$manyFields`, `$manyScores`: about as many members as a packed collection can have, alone, with
+ *   values, or with scores;
  * - `$i`: a small integer; `$c`: a small positive one;
  * - `$ms`, `$seconds`: a time to live that ends during the run;
  * - `@name`: a script of `SCRIPTS`; `#name`: its hash.
@@ -36,8 +37,9 @@ export const BY_TYPE = {
     sadd $a $many`),
   zset: lines(`
     zadd $a NX|XX|GT|CH| $i $m; zadd $a $i $m $i $m; zadd $b 0 $m 0 $m; zincrby $a $i $m; zrem $a $m; zcard $a
-    zscore $a $m; zmscore $a $m $m; zrank $a $m; zrevrank $a $m; zpopmin $a; zpopmax $a $c; zrandmember $a 100
-    zscan $a 0 COUNT 100; zrange $a 0 -1 WITHSCORES|; zrevrange $a 0 $i; zrangebyscore $a $i +inf
+    zscore $a $m; zmscore $a $m $m; zrank $a $m; zrevrank $a $m; zpopmin $a; zpopmax $a $c
+    zrandmember $a 1000; zscan $a 0 COUNT 1000; zadd $a $manyScores; zadd $b $manyScores
+    zrange $a 0 -1 WITHSCORES|; zrevrange $a 0 $i; zrangebyscore $a $i +inf
     zrevrangebyscore $a +inf $i; zrangebylex $b - +; zrevrangebylex $b + -; zcount $a $i +inf
     zlexcount $b - +; zremrangebyrank $a 0 0; zremrangebyscore $a $i $i; zremrangebylex $b - [m2
     zrangestore $b $a 0 $c; zinter 2 $a $b; zunion 2 $a $b WITHSCORES; zdiff 2 $a $b; zintercard 2 $a $b
