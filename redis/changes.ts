@@ -60,6 +60,12 @@ export class Changes {
     this.#change(key, before, { item: before?.item, shown, existed: isFirst ? existed : before.existed })
   }
 
+  /** Records that watchers knew a changed member before the batch, so that they are shown its removal. */
+  markKnown(key: Key): void {
+    const before = this.#byKey.get(key)
+    if (before?.existed === false) this.#change(key, before, { ...before, existed: true })
+  }
+
   /** Discards the change of a key. */
   forget(key: Key): void {
     this.#change(key, this.#byKey.get(key), undefined)

@@ -178,7 +178,8 @@ export class ListItems {
    * Deletes a chunk that a large trim has left, and shows watchers the removal of its items. It does nothing
    * if the chunk is gone, or in use again. A push also calls it, before it reuses the chunk's numbers.
    *
-   * @param reused - the numbers that get new items in the same command. Watchers are shown only those.
+   * @param reused - the numbers that get new items in the same command. Watchers are shown the new items
+   * instead of a removal.
    * @returns how many items the chunk had.
    */
   deleteTrimmed(start: number, reused: readonly [number, number] = [0, 0]): number {
@@ -190,6 +191,7 @@ export class ListItems {
     this.#space.deleteItem(this.#keyOf(chunkSuffix(start)))
     for (let number = start; number < end; number++)
       if (number < reused[0] || number >= reused[1]) this.note(number, null, true)
+      else this.#space.markKnown(this.#keyOf(itemSuffix(number)))
     return end - start
   }
 

@@ -400,6 +400,11 @@ export class Space {
     this.#changes.note(key, value, existed)
   }
 
+  /** Corrects the note of a new member: watchers still know a trimmed member under the same key. */
+  markKnown(key: Key): void {
+    this.#changes.markKnown(key)
+  }
+
   /**
    * Reads a page of items, in byte order, that begin with `prefix` and are greater than `after`. Only an
    * empty page means that there are no more, because the store also returns short pages if the values are

@@ -1,5 +1,6 @@
 /** The background steps that finish a large trim, and what can happen between them. */
 import { expect, test } from 'vitest'
+import { shownWrites } from '../../chain/changefeed/shown-writes.ts'
 import { RESERVED, TRIMS } from '../../protocol/collections.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import { checkParts } from '../../sim/rules/parts.ts'
@@ -82,4 +83,15 @@ test('the trim moves with its slot, and only the owner works on it', () => {
   expect(target.keysIn(TRIMS)).toHaveLength(1)
   target.configure({})
   expectFinished(target, 'k', ['0'])
+})
+
+test('watchers see every trimmed item go, even if one transaction uses its number again and frees it', () => {
+  const head = afterTrim()
+  head.send(['RPUSH', 'k', ...numbers(200)], ['RPOP', 'k', '200'])
+  expectFinished(head, 'k', ['0'])
+  const mirror = new Set<string>()
+  for (const { key, value } of head.entries.flatMap(({ writes }) => shownWrites(writes)))
+    if (value === null) mirror.delete(key)
+    else mirror.add(key)
+  expect(mirror.size).toBe(1)
 })
