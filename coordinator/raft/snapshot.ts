@@ -6,11 +6,11 @@
 import { invariant } from '../../protocol/invariants.ts'
 import type { SnapshotMeta } from './entry.ts'
 import type { RaftOutbox, SnapshotPart } from './events.ts'
-import type { MemberId } from './ids.ts'
+import type { LogIndex, MemberId } from './ids.ts'
 import { NO_WRITE } from './ids.ts'
 import { membershipAt, newestOf } from './membership.ts'
 import type { SnapshotChunk, SnapshotReply } from './messages.ts'
-import type { SnapshotTransfer } from './progress.ts'
+import type { Progress, SnapshotTransfer } from './progress.ts'
 import { becomeProbing } from './progress.ts'
 import { heardFrom, onMatched } from './replication.ts'
 import type { IncomingSnapshot, Leader, Raft } from './state.ts'
@@ -32,12 +32,26 @@ export function onCompacted(raft: Raft, meta: SnapshotMeta): void {
 /**
  * Deletes more of the entries that the snapshot covers, so that `bytesMax` bytes of them remain. A deletion
  * takes time for each remaining entry, so it waits until there are an eighth too many.
+ *
+ * A leader deletes nothing here while a follower can still use older entries. Otherwise a follower whose
+ * snapshot takes longer than `bytesMax` bytes last would get one snapshot after another.
  */
-export function retainEntries({ log, limits }: Raft, bytesMax: number): void {
+export function retainEntries({ log, limits, role }: Raft, bytesMax: number): void {
   const { base, snapshot } = log
   if (log.bytesBetween(base.lastIndex, snapshot.lastIndex) <= bytesMax * (1 + 1 / 8)) return
+  for (const progress of role.type === 'leader' ? role.progress.values() : []) {
+    const after = neededAfter(progress)
+    if (after < base.lastIndex || after >= snapshot.lastIndex) continue
+    if (log.bytesBetween(after, snapshot.lastIndex) > bytesMax) return
+  }
   const room = { entriesMax: limits.retainedEntriesMax, bytesMax }
   log.compact(log.retainedFrom(snapshot.lastIndex, room), snapshot)
+}
+
+/** Returns the index after which a follower needs entries. A snapshot counts once the follower takes it. */
+function neededAfter({ mode, match }: Progress): LogIndex {
+  if (mode.type !== 'snapshot' || mode.transfer.offset === 0) return match
+  return mode.transfer.meta?.lastIndex ?? match
 }
 
 /** Runs at the leader on each tick. Resends a chunk if the chunk or its reply seems to be lost. */

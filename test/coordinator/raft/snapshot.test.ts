@@ -3,6 +3,7 @@ import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/messages.ts'
+import { retainEntries } from '../../../coordinator/raft/snapshot.ts'
 import { B, bytesOf, C, diskOf, elect, logOf, Member, textOf } from './member.ts'
 
 const metaOf = (lastIndex: number, lastTerm: number): SnapshotMeta => ({
@@ -105,6 +106,33 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     const after = leader.receive(B, reply(3, 0, true))
     expect(after.sent('append-entries', B)[0]?.message).toMatchObject({ prevIndex: 4, prevTerm: 2 })
     expect(leader.leader.progress.get(B)).toMatchObject({ match: 4, next: 6, mode: { type: 'pipelining' } })
+  })
+
+  test('a smaller share of the memory does not take the entries that follow a snapshot on its way', () => {
+    const leader = compactedLeader()
+    const matched = (from: typeof B, index: number) =>
+      leader.receive(from, {
+        type: 'append-reply',
+        term: asTerm(3),
+        round: 1,
+        outcome: { type: 'matched', index: asLogIndex(index) },
+      })
+    const baseAfterRetaining = () => {
+      retainEntries(leader.raft, 0)
+      return leader.raft.log.base.lastIndex
+    }
+    emptyLog(leader)
+    read(leader, part(metaOf(4, 2), 0))
+    leader.receive(B, reply(1, 6))
+    leader.propose('one', 'two')
+    leader.durable()
+    matched(C, 7)
+    leader.raft.log.compact(asLogIndex(4), metaOf(7, 3))
+    expect(baseAfterRetaining()).toBe(4)
+    leader.receive(B, reply(1, 0, true))
+    expect(baseAfterRetaining()).toBe(4)
+    matched(B, 7)
+    expect(baseAfterRetaining()).toBe(7)
   })
 
   test('a chunk without an answer is read and sent again', () => {
