@@ -53,23 +53,26 @@ export const compactCommand = command({
     withEnsemble({ ...args, endless: true }, async (client) => {
       const patienceMs = Math.max(toDuration(args.timeout, '--timeout'), ANSWER_MS_MIN)
       const stores = storesOf(await readClusterTree(client), args)
-      void interrupted().then(async (signal) => {
-        note('cancelled: a store that was not finished keeps its file')
-        await client.close()
-        exitAfter(signal)
-      })
-      await client.ensurePath(PATHS.compactionOrders)
-      const results: (Store & Outcome)[] = []
-      for (const store of stores) {
-        const outcome = await compactStore(client, store, patienceMs)
-        results.push({ ...store, ...outcome })
-        if (outcome.state === 'failed') fail(`${nameOf(store)} was not compacted: ${outcome.reason}`)
-        else if (!args.json) say(`${nameOf(store)}: ${changeText(outcome)} in ${msText(outcome.tookMs)}`)
-      }
-      if (args.json) sayJson({ stores: results })
-      else say(summaryOf(results))
+      const ended = await Promise.race([interrupted(), compactAll(client, stores, patienceMs, args.json)])
+      if (typeof ended !== 'string') return args.json ? sayJson({ stores: ended }) : say(summaryOf(ended))
+      note('cancelled: a store that was not finished keeps its file')
+      await client.close()
+      exitAfter(ended)
     }),
 })
+
+/** Compacts the stores one after another. It tells each failure, and each success unless `isQuiet`. */
+async function compactAll(client: CoordinatorClient, stores: Store[], patienceMs: number, isQuiet: boolean) {
+  await client.ensurePath(PATHS.compactionOrders)
+  const results: (Store & Outcome)[] = []
+  for (const store of stores) {
+    const outcome = await compactStore(client, store, patienceMs)
+    results.push({ ...store, ...outcome })
+    if (outcome.state === 'failed') fail(`${nameOf(store)} was not compacted: ${outcome.reason}`)
+    else if (!isQuiet) say(`${nameOf(store)}: ${changeText(outcome)} in ${msText(outcome.tookMs)}`)
+  }
+  return results
+}
 
 const nameOf = ({ chain, server }: Store): string => `${chain} at ${server}`
 

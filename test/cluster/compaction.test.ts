@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import { compactionLockPath } from '../../runtime/compaction-znodes.ts'
-import { catenary, type Ended } from '../cli/run-catenary.ts'
+import { catenary, type Ended, startCatenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { startNatsServer } from '../support/nats-server.ts'
@@ -107,6 +107,24 @@ test('a chain of one survives kill -9 during a compaction, which needs the secre
     await until('no copy is left', () => readdirSync(directory).sort().join() === 'data.mdb,lock.mdb')
     expect((await run(testing, 'compact', ...secret)).stdout).toContain('1 of 1 stores compacted')
     await expectKept(client)
+  }),
+)
+
+test('Ctrl-C ends the command without an error, even if the coordinators do not answer', OPTIONS, () =>
+  withCluster({ coordinators: 1, servers: 1, replication: 1 }, async (testing) => {
+    const { cluster } = testing
+    const tree = testing.coordinator()
+    await tree.ensurePath(PATHS.compactionLocks)
+    await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
+    const compacting = startCatenary(['compact', '--coordinator', cluster.coordinatorAddresses.join()])
+    await until('there is an order', async () => {
+      return (await tree.getChildren(PATHS.compactionOrders).catch(() => [])).length > 0
+    })
+    const coordinator = cluster.process('coordinator-1')
+    coordinator.signal('SIGSTOP')
+    compacting.interrupt()
+    const ended = await compacting.ended.finally(() => coordinator.signal('SIGCONT'))
+    expect(ended).toMatchObject({ status: 130, stderr: expect.stringMatching(/keeps its file\n$/) })
   }),
 )
 
