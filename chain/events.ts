@@ -245,6 +245,12 @@ export interface Outbox {
    * the event loop. After a false result, a `flush` event follows in the next iteration. Default: true.
    */
   mayWork?(): boolean
+  /**
+   * Asks for another `flush` event at this time, or sooner. It may be called only during a `flush`, and the
+   * next one cancels it. With `holdsLog`, the chain's new records need not be written until then. If this
+   * method is absent, the replica lets no entry wait (`group-commit.ts`).
+   */
+  flushAt?(atMs: Millis, options: { readonly holdsLog: boolean }): void
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /**

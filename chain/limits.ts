@@ -44,6 +44,12 @@ export interface ChainLimits {
   readonly uncopiedBytesMax: number
   /** A head that copies slots from another chain reports its progress to the manager at this interval. */
   readonly moveReportMs: number
+  /** The head of a busy chain collects writes for at most this long (`group-commit.ts`). */
+  readonly batchIntervalMsMax: number
+  /** The rate of reads, of all members together, at which the head collects writes for the longest time. */
+  readonly busyReadsPerSecond: number
+  /** A batch waits at most this long for syncs before it is sent on, at all members together. */
+  readonly syncWaitMsMax: number
   /** Size limit of one `append` message. The entry that reaches the limit is still included. */
   readonly appendBytesMax: number
   /**
@@ -115,6 +121,9 @@ export const CHAIN_LIMITS: ChainLimits = {
   retainedBytesMax: 64 * 1024 * 1024,
   uncopiedBytesMax: 256 * 1024 * 1024,
   moveReportMs: 2_000,
+  batchIntervalMsMax: 6,
+  busyReadsPerSecond: 20_000,
+  syncWaitMsMax: 4,
   appendBytesMax: 1024 * 1024,
   inFlightBytesMax: 8 * 1024 * 1024,
   joinerBytesMax: 1024 * 1024,

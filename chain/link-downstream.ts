@@ -24,8 +24,10 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
 /**
  * Sends new entries to the successor at the end of an iteration. Without new entries, it sends an empty
  * `append` as a heartbeat, or to report a new durable seq or commit point.
+ *
+ * @param last - the last seq that may be sent (`group-commit.ts`).
  */
-export function pumpDownstream(replica: Replica, out: Outbox): void {
+export function pumpDownstream(replica: Replica, out: Outbox, last = replica.log.last): void {
   const { downstream, log, limits } = replica
   if (downstream === null || replica.config === null || gathers(replica, downstream)) return
   if (downstream.sent < log.base.seq) {
@@ -39,14 +41,14 @@ export function pumpDownstream(replica: Replica, out: Outbox): void {
   }
   const { appendBytesMax, inFlightBytesMax } = boundsOf(replica, downstream)
   while (
-    downstream.sent < log.last &&
+    downstream.sent < last &&
     downstream.unconfirmedBytes < inFlightBytesMax &&
     out.maySend?.(downstream.server) !== false
   ) {
     const entries: Entry[] = []
     let bytes = 0
     let next = asSeq(downstream.sent + 1)
-    while (bytes < appendBytesMax) {
+    while (bytes < appendBytesMax && next <= last) {
       const entry = log.entryAt(next)
       if (entry === null) break
       entries.push(entry)
@@ -58,7 +60,7 @@ export function pumpDownstream(replica: Replica, out: Outbox): void {
     downstream.unconfirmed.push({ last: downstream.sent, bytes })
     downstream.unconfirmedBytes += bytes
   }
-  const durableNews = chainDurableOf(replica) > downstream.toldDurable
+  const durableNews = Math.min(chainDurableOf(replica), last) > downstream.toldDurable
   const commitNews = isTail(replica) && log.commit.seq > downstream.toldCommit
   if (durableNews || commitNews || replica.nowMs - downstream.sentAt >= limits.heartbeatMs) {
     sendAppend(replica, downstream, [], out)
@@ -115,6 +117,7 @@ export function heardOf(replica: Replica, downstream: DownstreamLink, message: A
   const from = downstream.server
   downstream.heardAt = replica.nowMs
   downstream.belowMs = Math.min(message.belowMs, replica.limits.stallMs)
+  downstream.readsPerSecond = Math.min(message.readsPerSecond, replica.limits.busyReadsPerSecond)
   if (message.echo >= 0 && message.echo <= replica.nowMs) {
     const hopMs = replica.nowMs - message.echo
     downstream.hopMs = downstream.hopMs * 0.8 + hopMs * 0.2
@@ -197,6 +200,7 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
     hopMs: old?.server === from ? old.hopMs : 0,
     leastHopMs: null,
     belowMs: 0,
+    readsPerSecond: 0,
     snapshot,
   }
   out.send(from, accept)

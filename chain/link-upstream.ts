@@ -9,6 +9,7 @@ import { invariant } from '../protocol/invariants.ts'
 import { answerHeldBarriers } from './barrier.ts'
 import { advanceCommit, recommit, takeEntry } from './commit.ts'
 import type { Outbox } from './events.ts'
+import { readsFromHere } from './group-commit.ts'
 import { persistRewrite } from './recovery/rewrite.ts'
 import { advanceIncoming, beginIncoming, storePage } from './recovery/snapshot-incoming.ts'
 import { hasGivenUp, isDamaged } from './recovery/unreadable.ts'
@@ -61,6 +62,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
       continue
     }
     takeEntry(replica, entry, out)
+    replica.batching.cameDurable = entry.seq <= message.upstreamDurable
   }
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
@@ -109,6 +111,7 @@ export function sendAck(replica: Replica, out: Outbox): void {
     received: log.last,
     echo: upstream.echo,
     belowMs: Math.floor(roundTripBelow(replica)),
+    readsPerSecond: readsFromHere(replica),
   })
   upstream.ackedCommit = log.commit.seq
   upstream.ackedReceived = log.last

@@ -98,6 +98,8 @@ export interface DownstreamLink {
   leastHopMs: number | null
   /** The round trip between the successor and the tail, as the successor has reported it. */
   belowMs: number
+  /** The rate of reads at the successor and at all members after it, as the successor has reported it. */
+  readsPerSecond: number
   snapshot: OutgoingSnapshot | null
 }
 
@@ -105,6 +107,25 @@ export interface DownstreamLink {
 export interface Waiter {
   readonly request: RequestId
   readonly result: WriteResult | Failure
+}
+
+/** The state of adaptive group commit (`group-commit.ts`). */
+interface Batching {
+  /** The last seq of the newest batch. Later entries are neither written nor sent yet. */
+  started: Seq
+  startedAt: Millis
+  /** The log's `addedBytes` when the newest batch started. */
+  startedBytes: number
+  /** Whether more than one entry was dirty when the newest batch started. */
+  wasShared: boolean
+  /** Whether the newest entries from the predecessor were durable upstream when it sent them. */
+  cameDurable: boolean
+  /** Until this time, started entries are sent only if they are durable here. */
+  sendAt: Millis
+  readsPerSecond: number
+  /** The number of all reads of this replica at `countedAt`. */
+  countedReads: number
+  countedAt: Millis
 }
 
 interface ReplicaCounters {
@@ -164,6 +185,7 @@ export interface Replica extends Extensions {
   readonly waiters: ShortLivedMap<Seq, Waiter[]>
   /** Total size of the values in the results of the writes that wait for their commit. */
   waiterBytes: number
+  readonly batching: Batching
 
   // Reads.
   leaseUntil: Millis
@@ -269,6 +291,17 @@ export function newReplica(options: CoreOptions, extensions: Extensions): Replic
     upstreamDurable: NO_SEQ,
     waiters: new ShortLivedMap(),
     waiterBytes: 0,
+    batching: {
+      started: NO_SEQ,
+      startedAt: asMillis(0),
+      startedBytes: 0,
+      wasShared: false,
+      cameDurable: false,
+      sendAt: asMillis(0),
+      readsPerSecond: 0,
+      countedReads: 0,
+      countedAt: asMillis(0),
+    },
     leaseUntil: asMillis(0),
     waitingReads: [],
     query: null,

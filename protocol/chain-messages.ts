@@ -106,6 +106,8 @@ export type ChainMessage =
       readonly echo: Millis
       /** The measured round trip between the sender and the tail, in whole ms. Only timeouts use it. */
       readonly belowMs: number
+      /** The rate of reads at the sender and at all members after it. Only group commit uses it. */
+      readonly readsPerSecond: number
     }
   /**
    * One page of a snapshot, which copies a replica's data to its successor. Each page is read from the

@@ -117,7 +117,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
 
   step(event: ProtocolEvent<Message> | OwnEvent): void {
     this.run(event)
-    this.#touch()
+    this.touch()
   }
 
   receive(from: ServerId, packed: ReplicaMessage): void {
@@ -134,7 +134,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   flush(): void {
     this.run({ type: 'flush' })
     this.#isTouched = false
-    if (this.#isPostponed) this.#touch()
+    if (this.#isPostponed) this.touch()
     this.#isPostponed = false
   }
 
@@ -142,7 +142,8 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.server.log.onStoreFlushed(this.chain, applied.seq, memberEpoch)
   }
 
-  #touch(): void {
+  /** Makes sure that the replica gets a `flush` at the end of this iteration. */
+  protected touch(): void {
     if (this.#isTouched) return
     this.#isTouched = true
     this.server.iteration.touch(this)

@@ -1,3 +1,4 @@
+import { CHAIN_LIMITS } from '../chain/limits.ts'
 import type { Durability } from '../protocol/cluster.ts'
 import type { Replication } from '../protocol/replication.ts'
 import type { Environment } from './faults/plan.ts'
@@ -68,6 +69,8 @@ export interface ClusterShape {
    * limit, a lagging replica needs a snapshot less often.
    */
   readonly retainedBytesMax: number
+  /** The rate of reads at which a chain counts as busy, so that its head collects writes. */
+  readonly busyReadsPerSecond: number
   /**
    * One event-loop iteration handles all events that arrive within this many microseconds. With 0, each event
    * is a separate iteration.
@@ -106,6 +109,7 @@ export const SMALL_CLUSTER: ClusterShape = {
   codec: false,
   snapshotEntries: 10_000,
   retainedBytesMax: 64 * 1024 * 1024,
+  busyReadsPerSecond: CHAIN_LIMITS.busyReadsPerSecond,
   iterationUs: 0,
   pace: 1,
   rests: false,

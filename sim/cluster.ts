@@ -283,6 +283,7 @@ export class SimCluster extends World {
           delegationMs: this.shape.delegationMs,
           valueBytesMax: SIM_VALUE_BYTES_MAX,
           retainedBytesMax,
+          busyReadsPerSecond: this.shape.busyReadsPerSecond,
           ...(this.shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
           heartbeatMs: CHAIN_LIMITS.heartbeatMs * pace,
           retryMs: CHAIN_LIMITS.retryMs * pace,

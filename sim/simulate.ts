@@ -132,6 +132,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     codec: rng.chance(0.05) || edges.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
+    busyReadsPerSecond: rng.fork('group commit').pick([1, SMALL_CLUSTER.busyReadsPerSecond]),
     ...drawZnodeClients(rng.fork('znode clients')),
     iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),

@@ -232,6 +232,7 @@ function writeAppend(to: FieldWriter, message: ChainMessage & { type: 'append' }
 
 function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): void {
   writeCounts(to, message.attempt, message.commit, message.received, message.belowMs)
+  to.count(message.readsPerSecond)
   // In an `ack`, `echo` repeats the send time of an `append`, so that the predecessor can measure the round
   // trip. If no `append` has arrived yet, `echo` is negative and is not written.
   to.flag(message.echo >= 0)
@@ -274,9 +275,9 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       return readAppend(reader, epoch)
     case KIND.ack: {
       const [attempt, commit, received] = [reader.count(), readSeq(reader), readSeq(reader)]
-      const belowMs = reader.count()
+      const [belowMs, readsPerSecond] = [reader.count(), reader.count()]
       const echo = reader.flag() ? reader.millis() : asMillis(-1)
-      return { type: 'ack', epoch, attempt, commit, received, echo, belowMs }
+      return { type: 'ack', epoch, attempt, commit, received, echo, belowMs, readsPerSecond }
     }
     case KIND['version-query']:
       return { type: 'version-query', epoch, query: reader.count() }

@@ -9,8 +9,9 @@ import { step } from '../../chain/step.ts'
 import { newestOf } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { Key, Seq, ServerId } from '../../protocol/ids.ts'
+import type { Key, Millis, Seq, ServerId } from '../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
+import type { Timer } from '../../protocol/timers.ts'
 import type { HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
 import type { ProtocolEvent } from '../base-host.ts'
 import { OutboxHost } from './outbox-host.ts'
@@ -23,6 +24,9 @@ export class ChainHost extends OutboxHost {
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
   #wasIdle = false
+  /** The time for which the running or last flush has asked for another one, or null. */
+  #flushAtMs: Millis | null = null
+  #alarm: { readonly atMs: Millis; readonly timer: Timer } | null = null
 
   constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
@@ -44,9 +48,31 @@ export class ChainHost extends OutboxHost {
   }
 
   override flush(): void {
+    this.#flushAtMs = null
+    this.server.log.release(this.chain)
     super.flush()
+    this.#setAlarm()
     this.#noteOnWay()
     if (this.config !== null) this.#reconfigurations.look(this.replica)
+  }
+
+  flushAt(atMs: Millis, { holdsLog }: { readonly holdsLog: boolean }): void {
+    if (this.#flushAtMs === null || atMs < this.#flushAtMs) this.#flushAtMs = atMs
+    if (holdsLog) this.server.log.hold(this.chain)
+  }
+
+  #setAlarm(): void {
+    const atMs = this.#flushAtMs
+    // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
+    if (atMs !== null && this.#alarm !== null && Math.abs(atMs - this.#alarm.atMs) < 1) return
+    this.#alarm?.timer.cancel()
+    this.#alarm = null
+    if (atMs === null) return
+    const timer = this.server.ports.timers.after(Math.round(atMs - this.replica.nowMs), () => {
+      this.#alarm = null
+      if (this.server.replicas.atPresentTime(this.chain) === this) this.touch()
+    })
+    this.#alarm = { atMs, timer }
   }
 
   maySend(to: ServerId): boolean {

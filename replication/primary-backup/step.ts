@@ -233,6 +233,7 @@ function ackDurable({ replica }: PrimaryBackup, out: Outbox): void {
     received: durable,
     echo: upstream.echo,
     belowMs: 0,
+    readsPerSecond: 0,
   })
   upstream.ackedReceived = durable
   upstream.ackWanted = false

@@ -78,8 +78,9 @@ const RUN_BYTES_MAX = 256 * 1024
 export class ChainLog {
   readonly #wal: ServerWal
   readonly #writer: RecordWriter
-  /** The records of this iteration. */
+  /** The records of this iteration, and earlier ones of the chains in `#held`. */
   #runs: Run[] = []
+  readonly #held = new Set<ChainId>()
   readonly #tracks = new Map<ChainId, ChainTrack>()
   readonly #commits = new ShortLivedMap<ChainId, Position>()
 
@@ -110,7 +111,7 @@ export class ChainLog {
    * Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries.
    */
   write(): void {
-    if (this.#runs.length > 0) {
+    if (this.#runs.some(({ chain }) => !this.#held.has(chain))) {
       for (const { chain, records } of this.#runs) {
         const walPosition = this.#writer.append(chain, records)
         const track = this.#track(chain)
@@ -123,6 +124,18 @@ export class ChainLog {
       this.#writer.appendHint(chain, { type: 'commit', position })
     this.#commits.clear()
     this.#wal.write()
+  }
+
+  /**
+   * Keeps a chain's records from causing a write and a sync, until `release`. They are still written when
+   * another chain causes one.
+   */
+  hold(chain: ChainId): void {
+    this.#held.add(chain)
+  }
+
+  release(chain: ChainId): void {
+    if (this.#held.size > 0) this.#held.delete(chain)
   }
 
   /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */

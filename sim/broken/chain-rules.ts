@@ -50,6 +50,13 @@ export const CHAIN_RULES = {
     replica: { step: withNothingAbove },
     mutant: { change: (_real: unknown, replica: Replica) => durableOf(replica), noticed: { seed: 2 } },
   },
+  'batch-never-starts': {
+    rule: 'the head starts a batch when its time has come, even if no more writes arrive',
+    mutant: {
+      change: (_real: unknown, replica: Replica) => replica.batching.wasShared,
+      noticed: { seed: 1 },
+    },
+  },
   'forget-upstream': {
     rule: 'a replica remembers across a reconfiguration what is durable above it',
     replica: { step: forgettingUpstream },

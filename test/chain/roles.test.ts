@@ -158,6 +158,7 @@ function eventOf(
         received: asSeq(1),
         echo: asMillis(0),
         belowMs: 0,
+        readsPerSecond: 0,
       })
     case 'snapshot-page': {
       const page = { page: 0, items: [], sessions: [], done: true, upTo: log.commit.seq }

@@ -113,6 +113,7 @@ test('what is sent before anything is confirmed stays far below what a link take
     commit: asSeq(0),
     echo: asMillis(-1),
     belowMs: 0,
+    readsPerSecond: 0,
   } as const
   step(replica, { type: 'message', from: n2, message: ack }, out)
   sent.length = 0
@@ -150,6 +151,7 @@ test('entries and pages of a snapshot together stay below it, too; confirmations
       commit: asSeq(0),
       echo: asMillis(-1),
       belowMs: 0,
+      readsPerSecond: 0,
     } as const
     step(replica, { type: 'message', from: n2, message: ack }, out)
     step(replica, { type: 'flush' }, out)

@@ -258,6 +258,7 @@ describe('our protocol, ill used', () => {
           received: asSeq(HUGE),
           echo: asMillis(0),
           belowMs: 0,
+          readsPerSecond: 0,
         },
         {
           type: 'snapshot-page',

@@ -326,6 +326,7 @@ export class PayloadMaker {
           received: last,
           echo: asMillis(rng.pick([-1, 0, 1e15])),
           belowMs: 0,
+          readsPerSecond: 0,
         }
       case 'version-query':
       case 'snapshot-ack':

@@ -154,6 +154,8 @@ function rulesAt(nowMs: number): CanonicalRules {
       counters: 'skip',
       selfCache: 'skip',
       hopMs: 'skip',
+      batching: 'skip', // no entry waits for a batch here
+      readsPerSecond: 'skip',
       confirmedAt: 'skip', // it matters only for a measured distance
       limits: 'skip',
       hooks: 'skip',

@@ -328,6 +328,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
     commit: seq,
     received: seq,
     belowMs: count,
+    readsPerSecond: count,
     echo: fc.oneof(millis, fc.constant(asMillis(-1))),
   }),
   fc.record({

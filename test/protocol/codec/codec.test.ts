@@ -150,7 +150,16 @@ describe('ownership', () => {
 
 describe('families', () => {
   test('decodeBatch tells whose messages a payload holds', () => {
-    const ack = { type: 'ack', epoch: 1, attempt: 1, commit: 1, received: 1, echo: 0.5, belowMs: 0 } as const
+    const ack = {
+      type: 'ack',
+      epoch: 1,
+      attempt: 1,
+      commit: 1,
+      received: 1,
+      echo: 0.5,
+      belowMs: 0,
+      readsPerSecond: 0,
+    } as const
     const items = [{ chain: asChainId('c0'), message: ack }] as never
     const request: ClientMessage = { type: 'map-request', call: 1 }
     const reply: ServerMessage = { type: 'status-reply', call: 1, json: '{}' }

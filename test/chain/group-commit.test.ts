@@ -1,0 +1,215 @@
+/** When entries wait for a batch or for a sync, and that each wait ends. */
+import { expect, test } from 'vitest'
+import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
+import { createReplica } from '../../chain/extensions.ts'
+import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { step } from '../../chain/step.ts'
+import { MemoryStore } from '../../chain/store/memory-store.ts'
+import { OPERATORS } from '../../protocol/access.ts'
+import { STRONG_READ } from '../../protocol/commands.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asRequestId,
+  asServerId,
+  type ServerId,
+} from '../../protocol/ids.ts'
+
+const { batchIntervalMsMax, busyReadsPerSecond, syncWaitMsMax } = CHAIN_LIMITS
+const [head, middle, tail] = [asServerId('head'), asServerId('middle'), asServerId('tail')]
+const [chain, incarnation, request] = [asChainId('c0'), asIncarnation(1), asRequestId(1)]
+
+/** A chain of three whose messages arrive at once. A log is synced only when the test says so. */
+class Chain {
+  /** The appends since the last call of `appends`, each as its sender and its number of entries. */
+  #appends: string[] = []
+  #nowMs = 1000
+  #reads = { server: head, perSecond: 0 }
+  #events: [ServerId, ReplicaEvent][] = []
+  readonly #members = new Map([head, middle, tail].map((self) => [self, this.#member(self)]))
+
+  constructor() {
+    const members = [head, middle, tail].map((server) => ({
+      server,
+      incarnation,
+      serving: true,
+      leaving: false,
+    }))
+    this.pass(0)
+    this.#tellAll({ type: 'lease', untilMs: asMillis(Number.MAX_SAFE_INTEGER) })
+    this.#tellAll({
+      type: 'config',
+      config: { chain, epoch: asEpoch(1), members, joining: null, slots: [[0, 16_383]] },
+    })
+    this.#tellAll({ type: 'tick' })
+    this.appends()
+  }
+
+  #member(self: ServerId) {
+    const replica = createReplica({ chain, self, incarnation, store: new MemoryStore() })
+    const asked = { atMs: Number.POSITIVE_INFINITY, holdsLog: false }
+    const out: Outbox = {
+      send: (to, message) => {
+        if (message.type === 'append') this.#appends.push(`${self} ${message.entries.length}`)
+        this.#events.push([to, { type: 'message', from: self, message }])
+      },
+      flushAt: (atMs, { holdsLog }) => {
+        asked.atMs = Math.min(asked.atMs, atMs)
+        asked.holdsLog ||= holdsLog
+      },
+      persist: () => {},
+      reply: () => {},
+      report: () => {},
+      flushStore: () => {},
+      note: () => {},
+    }
+    return { replica, out, asked }
+  }
+
+  at(server: ServerId) {
+    const member = this.#members.get(server)
+    if (member === undefined) throw new Error(`there is no ${server}`)
+    return member
+  }
+
+  /** Runs one iteration of a member with these events, and then delivers all messages that follow. */
+  run(server: ServerId, ...events: readonly ReplicaEvent[]): void {
+    const { replica, out, asked } = this.at(server)
+    for (const event of events) step(replica, event, out)
+    Object.assign(asked, { atMs: Number.POSITIVE_INFINITY, holdsLog: false })
+    step(replica, { type: 'flush' }, out)
+    const next = this.#events.shift()
+    if (next !== undefined) this.run(...next)
+  }
+
+  #tellAll(event: ReplicaEvent): void {
+    for (const server of this.#members.keys()) this.run(server, event)
+  }
+
+  /** Lets time pass, with its reads. It flushes only the members that have asked for it. */
+  pass(ms: number): void {
+    this.#nowMs += ms
+    const nowMs = asMillis(this.#nowMs)
+    for (const { replica, out } of this.#members.values())
+      step(replica, { type: 'clock', nowMs, wallMs: nowMs }, out)
+    const { server: reader, perSecond } = this.#reads
+    const command = { type: 'get', keys: [asKey('other')] } as const
+    const read = { type: 'read', request, command, options: STRONG_READ } as const
+    const { replica, out } = this.at(reader)
+    for (let i = 0; i < (perSecond * ms) / 1000; i++) step(replica, read, out)
+    for (const [server, { asked }] of this.#members) if (asked.atMs <= nowMs) this.run(server)
+  }
+
+  /** Lets one member answer reads from now on, and waits until the head has heard of them. */
+  read(server: ServerId, perSecond: number): void {
+    this.#reads = { server, perSecond }
+    this.pass(100)
+    for (const member of [tail, middle, head]) this.run(member, { type: 'tick' })
+    this.appends()
+  }
+
+  write(count: number): void {
+    const command = { type: 'increment', key: asKey('k'), by: 1 } as const
+    const write = { type: 'write', request, owner: OPERATORS, identity: null, command } as const
+    this.run(head, ...Array.from({ length: count }, () => write))
+  }
+
+  sync(...servers: readonly ServerId[]): void {
+    for (const server of servers)
+      this.run(server, { type: 'durable', position: this.at(server).replica.log.lastPosition, rewrites: 0 })
+  }
+
+  appends(): string[] {
+    return this.#appends.splice(0)
+  }
+}
+
+/** Returns a chain with a busy head, in which a batch of two has just started and committed. */
+function afterBatch(perSecond = busyReadsPerSecond): Chain {
+  const chain = new Chain()
+  chain.read(head, perSecond)
+  chain.write(2)
+  chain.sync(head, middle, tail)
+  chain.appends()
+  return chain
+}
+
+test('without reads, no write waits', () => {
+  const chain = new Chain()
+  chain.write(2)
+  chain.write(1)
+  expect(chain.appends()).toEqual(['head 2', 'middle 2', 'head 1', 'middle 1'])
+})
+
+test('beside many reads, writes that come one after the other do not wait', () => {
+  const chain = new Chain()
+  chain.read(head, busyReadsPerSecond)
+  for (let i = 0; i < 3; i++) {
+    chain.write(1)
+    expect(chain.appends()).toEqual(['head 1', 'middle 1'])
+    chain.sync(head, middle, tail)
+    chain.appends()
+  }
+})
+
+test.each([
+  [busyReadsPerSecond, batchIntervalMsMax],
+  [3 * busyReadsPerSecond, batchIntervalMsMax],
+  [busyReadsPerSecond / 2, batchIntervalMsMax / 2],
+])('beside %i reads a second, the head collects writes for %i ms', (perSecond, ms) => {
+  const chain = afterBatch(perSecond)
+  chain.write(1)
+  chain.pass(ms - 1)
+  chain.write(2)
+  expect(chain.at(head).asked.holdsLog).toBe(true)
+  expect(chain.appends()).toEqual([])
+  chain.pass(1)
+  expect(chain.at(head).asked.holdsLog).toBe(false)
+  chain.sync(head, middle, tail)
+  expect(chain.appends().filter((append) => !append.endsWith(' 0'))).toEqual(['head 3', 'middle 3'])
+  expect(chain.at(head).replica.log.dirtyCount).toBe(0)
+})
+
+test('reads at the tail alone make the head collect writes, too', () => {
+  const chain = new Chain()
+  chain.read(tail, busyReadsPerSecond)
+  chain.write(1)
+  chain.sync(head, middle, tail)
+  chain.write(2)
+  expect(chain.at(head).asked.holdsLog).toBe(true)
+})
+
+test('a full batch does not wait for more', () => {
+  const chain = afterBatch()
+  chain.write(256)
+  expect(chain.at(head).asked.holdsLog).toBe(false)
+})
+
+test('in a busy chain with quick disks, a batch takes one append for each link', () => {
+  const chain = new Chain()
+  chain.read(head, busyReadsPerSecond)
+  chain.write(2)
+  chain.sync(head, middle, tail)
+  expect(chain.appends()).toEqual(['head 2', 'middle 2'])
+  expect(chain.at(head).replica.log.dirtyCount).toBe(0)
+})
+
+test('after a slow sync at the head, the batch goes on, and no other member waits', () => {
+  const chain = new Chain()
+  chain.read(head, busyReadsPerSecond)
+  chain.write(2)
+  expect(chain.appends()).toEqual([])
+  chain.pass(syncWaitMsMax / 2)
+  expect(chain.appends()).toEqual(['head 2', 'middle 2'])
+})
+
+test('the waits end when the reads do', () => {
+  const chain = afterBatch()
+  chain.read(head, 0)
+  chain.write(2)
+  chain.write(1)
+  expect(chain.appends()).toEqual(['head 2', 'middle 2', 'head 1', 'middle 1'])
+})
