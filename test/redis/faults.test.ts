@@ -35,7 +35,7 @@ afterAll(async () => {
 
 function breakCommand(name: string, error: Error = FAULT): void {
   const command = COMMANDS.get(name) as Required<SessionCommand>
-  for (const way of (['run', 'serve'] as const).filter((way) => way in command))
+  for (const way of (['run', 'serve'] as const).filter((way) => command[way] !== undefined))
     vi.spyOn(command, way).mockImplementation(() => {
       if (name === 'keys') return Promise.reject(error)
       throw error

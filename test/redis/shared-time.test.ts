@@ -26,11 +26,11 @@ async function start() {
   return { solo, wire }
 }
 
-test('a pipeline of 50 ZREVRANK passes at most 130,000 members in one iteration, and gets its answers', async () => {
+test('a pipeline of 50 SINTERCARD passes at most 130,000 members in one iteration, and gets its answers', async () => {
   const MEMBERS = 15_000
   const { solo, wire } = await start()
   for (let from = 0; from < MEMBERS; from += 5000)
-    await wire.ask('ZADD', 'z', ...numbers(5000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
+    await wire.ask('SADD', 's', ...numbers(5000).map((i) => `m${from + i}`))
   const beganMs = performance.now()
   let [passed, before, most] = [0, 0, 0]
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => beganMs + passed / 1000)
@@ -48,8 +48,10 @@ test('a pipeline of 50 ZREVRANK passes at most 130,000 members in one iteration,
     before = passed
     endIteration()
   })
-  wire.send(Buffer.concat(numbers(50).map((i) => encodeRequest(['ZREVRANK', 'z', `m${MEMBERS - 1 - i}`]))))
-  for (const i of numbers(50)) expect(await wire.reply()).toBe(`:${i}\r\n`)
+  wire.send(
+    Buffer.concat(numbers(50).map((i) => encodeRequest(['SINTERCARD', '1', 's', 'LIMIT', `${MEMBERS - i}`]))),
+  )
+  for (const i of numbers(50)) expect(await wire.reply()).toBe(`:${MEMBERS - i}\r\n`)
   expect(passed).toBeGreaterThan(700_000)
   expect(most).toBeLessThanOrEqual(130_000)
 })
