@@ -39,8 +39,10 @@ Each side is compared with the first one.
 const DEFAULTS = { workloads: 'writes,reads,mix,one-write,one-read', starts: '6', rounds: '16', ms: '300' }
 /** Servers under a CPU limit need longer slices, or the end of the last operations would weigh too much. */
 const SCALING_DEFAULTS = { workloads: 'limited-reads,limited-mix', starts: '1', rounds: '8', ms: '1000' }
-/** The time of the warm-up, for each replica. A side with fewer than three gets that of three. */
+/** The time of a warm-up before a CPU limit begins, for each replica, and at least that of three. */
 const WARM_UP_MS = 1500
+/** Other loads warm up in turns, too. One after the other, the first side was a fifth slower than its twin. */
+const WARM_UP = { rounds: 14, ms: 300 }
 
 function parsePlan(): Plan {
   const { values, positionals } = parseArgs({
@@ -81,8 +83,13 @@ async function measureStart(plan: Plan): Promise<Map<string, Slices>> {
   try {
     await Promise.all(sides.map(({ running }) => running.answer()))
     for (const [name, workload] of plan.workloads) {
-      for (const { side, running } of sides)
-        await running.run({ type: 'prepare', workload, ms: WARM_UP_MS * Math.max(3, side.replicas) })
+      const isLimited = workload.cpuPercent !== undefined
+      for (const { side, running } of sides) {
+        const ms = isLimited ? WARM_UP_MS * Math.max(3, side.replicas) : WARM_UP.ms
+        await running.run({ type: 'prepare', workload, ms })
+      }
+      const warmUp = { type: 'measure', workload, ms: WARM_UP.ms } as const
+      if (!isLimited) await inSlices(sides, WARM_UP.rounds, ({ running }) => running.run(warmUp))
       const order = { type: 'measure', workload, ms: plan.sliceMs } as const
       measured.set(name, await inSlices(sides, plan.rounds, ({ running }) => running.run(order)))
     }
