@@ -246,11 +246,11 @@ export interface Outbox {
    */
   mayWork?(): boolean
   /**
-   * Asks for another `flush` event at this time, or sooner. It may be called only during a `flush`, and the
-   * next one cancels it. With `holdsLog`, the chain's new records need not be written until then. If this
-   * method is absent, the replica lets no entry wait (`group-commit.ts`).
+   * Says that the chain's new records need not be written before `untilMs`, and asks for a `flush` event at
+   * that time. It may be called only during a `flush`, and the next one cancels it. If this method is absent,
+   * the head collects no writes (`group-commit.ts`).
    */
-  flushAt?(atMs: Millis, options: { readonly holdsLog: boolean }): void
+  holdLog?(untilMs: Millis): void
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void
   /**

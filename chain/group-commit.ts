@@ -1,16 +1,14 @@
 /**
  * Adaptive group commit. Each batch of entries costs every member several wake-ups, socket writes and a sync,
  * however small it is. Beside many reads the batches are small, and that price takes most of the members'
- * time. So entries may wait a little in two places:
- * - The head of a chain that is busy with reads collects writes, and starts batches less often.
- * - A member sends such a batch after its own sync. It then needs no second append to report the sync.
+ * time. So the head of a chain that is busy with reads collects writes, and starts batches less often.
  *
- * Both waits have a deadline, and neither depends on an ack. To the protocol they look like a slower disk and
+ * The wait ends by the clock, and does not depend on an ack. To the protocol it looks like a slower disk and
  * a slower link, so no guarantee depends on this file.
  */
 import { asMillis, type Seq } from '../protocol/ids.ts'
 import type { Outbox } from './events.ts'
-import { isHead, isTail, type Replica } from './state.ts'
+import { isHead, type Replica } from './state.ts'
 
 /** A batch with this many entries or bytes is worth its price, and does not wait for more. */
 const FULL = { entries: 256, bytes: 128 * 1024 }
@@ -35,54 +33,35 @@ export const readsFromHere = ({ batching, downstream }: Replica): number =>
   Math.round(batching.readsPerSecond + (downstream?.readsPerSecond ?? 0))
 
 /**
- * Returns the last seq that may go to the successor now, and asks for a `flush` when a wait ends. Call it
- * once in each `flush`.
+ * Starts the next batch if its time has come, and otherwise asks for a `flush` at that time. Call it once in
+ * each `flush`.
+ *
+ * @returns the last seq that may go to the successor now.
  */
 export function lastToSend(replica: Replica, out: Outbox): Seq {
   const { batching, log, nowMs } = replica
-  if (out.flushAt === undefined) return log.last
-  if (log.last !== batching.started) {
-    const startAt = isHead(replica) ? nextStartOf(replica) : nowMs
-    // Rule: batch-never-starts
-    const collects = startAt - nowMs >= WAIT_MS_MIN
-    if (collects) out.flushAt(asMillis(startAt), { holdsLog: true })
-    else startBatch(replica)
+  if (out.holdLog === undefined || log.last === batching.started) return log.last
+  const startAt = asMillis(batching.startedAt + intervalOf(replica))
+  // Rule: batch-never-starts
+  const collects = startAt - nowMs >= WAIT_MS_MIN
+  if (collects) {
+    out.holdLog(startAt)
+    return batching.started
   }
-  if (replica.walDurable >= batching.started || batching.sendAt - nowMs < WAIT_MS_MIN) return batching.started
-  out.flushAt(batching.sendAt, { holdsLog: false })
-  return replica.walDurable
-}
-
-/** Returns when the head starts the batch that it is collecting. That time may have passed. */
-function nextStartOf(replica: Replica): number {
-  const { batching, log, nowMs } = replica
-  const count = log.last - batching.started
-  const isFull = count >= FULL.entries || log.addedBytes - batching.startedBytes >= FULL.bytes
-  return count < 0 || isFull || !replica.serving ? nowMs : batching.startedAt + intervalOf(replica)
-}
-
-/**
- * Returns the least time between two batches at the head. It grows with the chain's rate of reads. It is 0 if
- * writes come one after the other, because waiting would then only slow the writer down.
- */
-function intervalOf(replica: Replica): number {
-  const { batching, log, limits } = replica
-  if (!batching.wasShared && log.dirtyCount <= 1) return 0
-  return limits.batchIntervalMsMax * Math.min(1, readsFromHere(replica) / limits.busyReadsPerSecond)
-}
-
-/** Lets the collected entries go to the disk, and decides how long they may wait for their sync. */
-function startBatch(replica: Replica): void {
-  const { batching, log, limits, nowMs, config, downstream } = replica
-  // In a long chain, a member's share of the time is too short for a timer.
-  const hopMs = limits.syncWaitMsMax / Math.max(1, (config?.members.length ?? 0) - 1)
   batching.wasShared = log.dirtyCount > 1
-  // Another member waits only if the members before it have waited, and their syncs were in time.
-  const waits = isHead(replica) ? intervalOf(replica) > limits.batchIntervalMsMax / 2 : batching.cameDurable
-  if (!waits || hopMs < 1 || downstream === null || isTail(replica)) batching.sendAt = nowMs
-  // If an earlier batch still waits, its deadline counts for both.
-  else if (downstream.sent >= batching.started) batching.sendAt = asMillis(nowMs + hopMs)
   batching.started = log.last
   batching.startedBytes = log.addedBytes
   batching.startedAt = nowMs
+  return log.last
+}
+
+/** Returns the least time between the last batch and the next one. It grows with the rate of reads. */
+function intervalOf(replica: Replica): number {
+  const { batching, log, limits } = replica
+  if (!isHead(replica) || !replica.serving) return 0
+  const count = log.last - batching.started // negative if the log has been truncated
+  if (count < 0 || count >= FULL.entries || log.addedBytes - batching.startedBytes >= FULL.bytes) return 0
+  // If writes come one after the other, waiting would only slow the writer down.
+  if (!batching.wasShared && log.dirtyCount <= 1) return 0
+  return limits.batchIntervalMsMax * Math.min(1, readsFromHere(replica) / limits.busyReadsPerSecond)
 }

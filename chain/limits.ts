@@ -48,8 +48,6 @@ export interface ChainLimits {
   readonly batchIntervalMsMax: number
   /** The rate of reads, of all members together, at which the head collects writes for the longest time. */
   readonly busyReadsPerSecond: number
-  /** A batch waits at most this long for syncs before it is sent on, at all members together. */
-  readonly syncWaitMsMax: number
   /** Size limit of one `append` message. The entry that reaches the limit is still included. */
   readonly appendBytesMax: number
   /**
@@ -123,7 +121,6 @@ export const CHAIN_LIMITS: ChainLimits = {
   moveReportMs: 2_000,
   batchIntervalMsMax: 6,
   busyReadsPerSecond: 20_000,
-  syncWaitMsMax: 4,
   appendBytesMax: 1024 * 1024,
   inFlightBytesMax: 8 * 1024 * 1024,
   joinerBytesMax: 1024 * 1024,

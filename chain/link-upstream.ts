@@ -62,7 +62,6 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
       continue
     }
     takeEntry(replica, entry, out)
-    replica.batching.cameDurable = entry.seq <= message.upstreamDurable
   }
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))

@@ -118,10 +118,7 @@ interface Batching {
   startedBytes: number
   /** Whether more than one entry was dirty when the newest batch started. */
   wasShared: boolean
-  /** Whether the newest entries from the predecessor were durable upstream when it sent them. */
-  cameDurable: boolean
-  /** Until this time, started entries are sent only if they are durable here. */
-  sendAt: Millis
+  /** The rate of reads at this replica, as a moving average. */
   readsPerSecond: number
   /** The number of all reads of this replica at `countedAt`. */
   countedReads: number
@@ -296,8 +293,6 @@ export function newReplica(options: CoreOptions, extensions: Extensions): Replic
       startedAt: asMillis(0),
       startedBytes: 0,
       wasShared: false,
-      cameDurable: false,
-      sendAt: asMillis(0),
       readsPerSecond: 0,
       countedReads: 0,
       countedAt: asMillis(0),

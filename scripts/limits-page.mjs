@@ -29,11 +29,6 @@ const SECTIONS = {
     ['chain', 'dirtyEntriesMax', 'uncommitted writes; further ones are answered `OVERLOADED` (backpressure)'],
     ['chain', 'dirtyBytesMax', 'the size of those writes'],
     ['chain', 'batchIntervalMsMax', 'how long the head of a busy chain collects writes (group commit)'],
-    [
-      'chain',
-      'syncWaitMsMax',
-      'how long such a batch waits for syncs before it is sent on, at all members together',
-    ],
     ['chain', 'waitingReadsMax', 'reads that wait at one replica'],
     ['chain', 'sessionsMax', 'client sessions'],
     ['chain', 'sessionResultsMax', 'results that are kept for one session'],

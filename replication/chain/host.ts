@@ -24,8 +24,8 @@ export class ChainHost extends OutboxHost {
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #ticked: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
   #wasIdle = false
-  /** The time for which the running or last flush has asked for another one, or null. */
-  #flushAtMs: Millis | null = null
+  /** The time until which the last flush has held the log, or null. */
+  #heldUntilMs: Millis | null = null
   #alarm: { readonly atMs: Millis; readonly timer: Timer } | null = null
 
   constructor(options: HostOptions & { readonly tailReadsOnly?: boolean }) {
@@ -48,7 +48,7 @@ export class ChainHost extends OutboxHost {
   }
 
   override flush(): void {
-    this.#flushAtMs = null
+    this.#heldUntilMs = null
     this.server.log.release(this.chain)
     super.flush()
     this.#setAlarm()
@@ -56,13 +56,14 @@ export class ChainHost extends OutboxHost {
     if (this.config !== null) this.#reconfigurations.look(this.replica)
   }
 
-  flushAt(atMs: Millis, { holdsLog }: { readonly holdsLog: boolean }): void {
-    if (this.#flushAtMs === null || atMs < this.#flushAtMs) this.#flushAtMs = atMs
-    if (holdsLog) this.server.log.hold(this.chain)
+  holdLog(untilMs: Millis): void {
+    this.#heldUntilMs = untilMs
+    this.server.log.hold(this.chain)
   }
 
+  /** Makes sure that the replica is flushed when the hold on its log ends. */
   #setAlarm(): void {
-    const atMs = this.#flushAtMs
+    const atMs = this.#heldUntilMs
     // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
     if (atMs !== null && this.#alarm !== null && Math.abs(atMs - this.#alarm.atMs) < 1) return
     this.#alarm?.timer.cancel()

@@ -1,4 +1,4 @@
-/** When entries wait for a batch or for a sync, and that each wait ends. */
+/** When the head collects writes, and that the wait ends. */
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
@@ -18,7 +18,7 @@ import {
   type ServerId,
 } from '../../protocol/ids.ts'
 
-const { batchIntervalMsMax, busyReadsPerSecond, syncWaitMsMax } = CHAIN_LIMITS
+const { batchIntervalMsMax, busyReadsPerSecond } = CHAIN_LIMITS
 const [head, middle, tail] = [asServerId('head'), asServerId('middle'), asServerId('tail')]
 const [chain, incarnation, request] = [asChainId('c0'), asIncarnation(1), asRequestId(1)]
 
@@ -50,15 +50,14 @@ class Chain {
 
   #member(self: ServerId) {
     const replica = createReplica({ chain, self, incarnation, store: new MemoryStore() })
-    const asked = { atMs: Number.POSITIVE_INFINITY, holdsLog: false }
+    const asked = { untilMs: Number.POSITIVE_INFINITY }
     const out: Outbox = {
       send: (to, message) => {
         if (message.type === 'append') this.#appends.push(`${self} ${message.entries.length}`)
         this.#events.push([to, { type: 'message', from: self, message }])
       },
-      flushAt: (atMs, { holdsLog }) => {
-        asked.atMs = Math.min(asked.atMs, atMs)
-        asked.holdsLog ||= holdsLog
+      holdLog: (untilMs) => {
+        asked.untilMs = untilMs
       },
       persist: () => {},
       reply: () => {},
@@ -79,7 +78,7 @@ class Chain {
   run(server: ServerId, ...events: readonly ReplicaEvent[]): void {
     const { replica, out, asked } = this.at(server)
     for (const event of events) step(replica, event, out)
-    Object.assign(asked, { atMs: Number.POSITIVE_INFINITY, holdsLog: false })
+    asked.untilMs = Number.POSITIVE_INFINITY
     step(replica, { type: 'flush' }, out)
     const next = this.#events.shift()
     if (next !== undefined) this.run(...next)
@@ -100,7 +99,7 @@ class Chain {
     const read = { type: 'read', request, command, options: STRONG_READ } as const
     const { replica, out } = this.at(reader)
     for (let i = 0; i < (perSecond * ms) / 1000; i++) step(replica, read, out)
-    for (const [server, { asked }] of this.#members) if (asked.atMs <= nowMs) this.run(server)
+    for (const [server, { asked }] of this.#members) if (asked.untilMs <= nowMs) this.run(server)
   }
 
   /** Lets one member answer reads from now on, and waits until the head has heard of them. */
@@ -120,6 +119,10 @@ class Chain {
   sync(...servers: readonly ServerId[]): void {
     for (const server of servers)
       this.run(server, { type: 'durable', position: this.at(server).replica.log.lastPosition, rewrites: 0 })
+  }
+
+  get holdsLog(): boolean {
+    return Number.isFinite(this.at(head).asked.untilMs)
   }
 
   appends(): string[] {
@@ -164,12 +167,12 @@ test.each([
   chain.write(1)
   chain.pass(ms - 1)
   chain.write(2)
-  expect(chain.at(head).asked.holdsLog).toBe(true)
+  expect(chain.holdsLog).toBe(true)
   expect(chain.appends()).toEqual([])
   chain.pass(1)
-  expect(chain.at(head).asked.holdsLog).toBe(false)
+  expect(chain.holdsLog).toBe(false)
+  expect(chain.appends()).toEqual(['head 3', 'middle 3'])
   chain.sync(head, middle, tail)
-  expect(chain.appends().filter((append) => !append.endsWith(' 0'))).toEqual(['head 3', 'middle 3'])
   expect(chain.at(head).replica.log.dirtyCount).toBe(0)
 })
 
@@ -179,34 +182,16 @@ test('reads at the tail alone make the head collect writes, too', () => {
   chain.write(1)
   chain.sync(head, middle, tail)
   chain.write(2)
-  expect(chain.at(head).asked.holdsLog).toBe(true)
+  expect(chain.holdsLog).toBe(true)
 })
 
 test('a full batch does not wait for more', () => {
   const chain = afterBatch()
   chain.write(256)
-  expect(chain.at(head).asked.holdsLog).toBe(false)
+  expect(chain.holdsLog).toBe(false)
 })
 
-test('in a busy chain with quick disks, a batch takes one append for each link', () => {
-  const chain = new Chain()
-  chain.read(head, busyReadsPerSecond)
-  chain.write(2)
-  chain.sync(head, middle, tail)
-  expect(chain.appends()).toEqual(['head 2', 'middle 2'])
-  expect(chain.at(head).replica.log.dirtyCount).toBe(0)
-})
-
-test('after a slow sync at the head, the batch goes on, and no other member waits', () => {
-  const chain = new Chain()
-  chain.read(head, busyReadsPerSecond)
-  chain.write(2)
-  expect(chain.appends()).toEqual([])
-  chain.pass(syncWaitMsMax / 2)
-  expect(chain.appends()).toEqual(['head 2', 'middle 2'])
-})
-
-test('the waits end when the reads do', () => {
+test('the head stops collecting when the reads stop', () => {
   const chain = afterBatch()
   chain.read(head, 0)
   chain.write(2)
