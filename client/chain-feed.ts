@@ -12,7 +12,7 @@ import { endOfPage, type ReadPage, type ScanMap } from './scan.ts'
 import type { ValueType } from './stored-value.ts'
 
 /**
- * A change as a watch reports it. Each member of a collection, such as a field of a hash, is stored under an
+ * A change as a watch reports it. Each member of a collection, such as a field of a hash, arrives under an
  * internal key. Here that key is split into the collection's `key` and the member's name, `field`. `field` is
  * null if the key itself changed.
  */

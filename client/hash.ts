@@ -15,9 +15,10 @@ const NO_OPTIONS = {}
 const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a name and a value'
 
 /**
- * A hash: fields with values under one key, as in Redis. Each field is stored separately, so the cost of a
- * change does not depend on the number of other fields. A hash is created with its first field and deleted
- * with its last. `client.delete` and `client.expire` work on the whole hash.
+ * A hash: fields with values under one key, as in Redis. A small hash is stored as one value, and a large one
+ * field by field. So a change writes the field and a few KiB at most, however large the hash is. A hash is
+ * created with its first field and deleted with its last. `client.delete` and `client.expire` work on the
+ * whole hash.
  *
  * Reads are linearizable and answered by any replica, and each method is one atomic step. Values are Buffers:
  * `String(value)` is their text. A field name may have about 4000 bytes, minus the length of the key.

@@ -193,8 +193,8 @@ export interface ChangesCommand {
 /** One write of one committed entry. */
 export interface ChangeRecord {
   /**
-   * The changed key. If a member of a collection changed, such as a field of a hash, this is the internal key
-   * of that member.
+   * The changed key. If a member of a collection changed, such as a field of a hash, this is an internal key
+   * that names the collection and that member.
    */
   readonly key: Key
   /** All writes of one transaction have the same seq. */

@@ -126,7 +126,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
 
 /**
  * Returns by how much this page changes the number and the size of the copied keys. Internal keys, such as
- * the fields of a hash, count only for the size. A result is negative if the page deletes more than it adds.
+ * the parts of a hash, count only for the size. A result is negative if the page deletes more than it adds.
  */
 function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; bytes: number } {
   let [keys, bytes] = [0, 0]

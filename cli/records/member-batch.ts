@@ -20,8 +20,8 @@ export class MemberBatch {
    * Adds a member. If the batch was full, returns a record with the earlier members. Otherwise returns null.
    */
   add(name: Buffer, value: Buffer): MembersRecord | null {
-    // Count the collection's key once per member. The store includes that key in each member's own key, and
-    // limits the total size of the keys in one write.
+    // Count the collection's key once per member. A write includes that key in each member's internal key,
+    // and the total size of its keys is limited.
     const bytes = this.#of.key.length + name.length + value.length
     const isFull = this.#members.length >= MEMBERS_MAX || this.#bytes + bytes > BYTES_MAX
     const full = isFull ? this.end() : null
