@@ -212,6 +212,8 @@ export class Collection {
   draw(count: number, random: () => number, repeats = false): readonly Member[] {
     const packed = this.#packed
     if (packed !== null) {
+      // Repeats share their decoded member. Thousands of copies of a long name would fill the heap.
+      if (repeats) return drawFrom([...this.members()], count, random, repeats)
       const indexes = Array.from({ length: packed.size }, (_, index) => index)
       return drawFrom(indexes, count, random, repeats).map((index) => packed.at(index))
     }

@@ -1,8 +1,9 @@
 /** Small hashes and sets are packed into their root. Clients and watchers cannot tell the two forms apart. */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { shownWrites } from '../../chain/changefeed/shown-writes.ts'
 import { PACKED_BYTES_MAX, PACKED_MEMBERS_MAX, partIn, RESERVED } from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { PackedMembers } from '../../protocol/packed-members.ts'
 import { RedisHead } from '../support/redis-head.ts'
 
 const LARGE = 'x'.repeat(PACKED_BYTES_MAX)
@@ -79,6 +80,15 @@ test('names with the same position are different members', () => {
     ),
   )
   expect(replies).toEqual([2, ['1', '2'], 1, ['liquid', '1']])
+})
+
+test('a member that is drawn many times is decoded once', () => {
+  const head = new RedisHead()
+  head.send(['SADD', 's', 'a', 'b'])
+  const decode = vi.spyOn(PackedMembers.prototype, 'at')
+  onTestFinished(() => decode.mockRestore())
+  expect(head.send(['SRANDMEMBER', 's', '-1000'])[0]).toHaveLength(1000)
+  expect(decode).toHaveBeenCalledTimes(2)
 })
 
 test('both forms take the same longest name, and the largest value', () => {
