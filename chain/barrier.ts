@@ -85,8 +85,8 @@ function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Out
 }
 
 /**
- * Sends the queued barriers to the successor. Call it after sending this iteration's entries: a barrier must
- * not overtake them.
+ * Sends the queued barriers to the successor. Call it after sending this iteration's entries. A barrier may
+ * overtake entries that still wait for a batch or for room on the link, because those cannot have committed.
  */
 export function passBarriers(replica: Replica, out: Outbox): void {
   if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return

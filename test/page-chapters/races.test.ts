@@ -177,7 +177,8 @@ test.each(RACES)(
       const operations = operationsOf(lane.cluster.history.events)
       expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
     }
-    const advice = 'If the cores have changed, renew the stills: npx vitest run page-chapters/races -u'
+    const advice =
+      'If the cores have changed, renew the stills: CATENARY_TEST_LONG=1 npx vitest run page-chapters/races -u'
     await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
       `../../learn/page/race/stills/${id}.jsonl`,
       advice,
