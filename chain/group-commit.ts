@@ -17,8 +17,8 @@ const WAIT_MS_MIN = 0.5
 /** The rate of reads is a moving average over about this time, so that it follows a burst. */
 const AVERAGE_MS = 20
 
-/** Updates this replica's rate of reads. Call it once in each `flush`. */
-export function measureReads({ batching, counters, nowMs }: Replica): void {
+/** Updates this replica's rate of reads. */
+function measureReads({ batching, counters, nowMs }: Replica): void {
   const passedMs = nowMs - batching.countedAt
   if (passedMs < 1) return
   const reads = counters.localReads + counters.versionQueryReads
@@ -40,7 +40,9 @@ export const readsFromHere = ({ batching, downstream }: Replica): number =>
  */
 export function lastToSend(replica: Replica, out: Outbox): Seq {
   const { batching, log, nowMs } = replica
-  if (out.holdLog === undefined || log.last === batching.started) return log.last
+  if (out.holdLog === undefined) return log.last
+  measureReads(replica)
+  if (log.last === batching.started) return log.last
   const startAt = asMillis(batching.startedAt + intervalOf(replica))
   // Rule: batch-never-starts
   const collects = startAt - nowMs >= WAIT_MS_MIN

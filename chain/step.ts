@@ -18,7 +18,7 @@ import {
   suspectNeighbours,
 } from './configuration.ts'
 import { type CoreMessage, isCoreMessage, type Outbox, type ReplicaEvent } from './events.ts'
-import { lastToSend, measureReads } from './group-commit.ts'
+import { lastToSend } from './group-commit.ts'
 import { onAck, onLinkRequest, pumpDownstream } from './link-downstream.ts'
 import {
   advance,
@@ -141,7 +141,6 @@ function dispatch(
  */
 function flush(replica: Replica, out: Outbox): void {
   replica.hooks.beforeFlush(replica, out)
-  measureReads(replica)
   pumpDownstream(replica, out, lastToSend(replica, out))
   passBarriers(replica, out)
   pumpSnapshot(replica, out)

@@ -154,8 +154,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       counters: 'skip',
       selfCache: 'skip',
       hopMs: 'skip',
-      batching: 'skip', // no entry waits for a batch here
-      readsPerSecond: 'skip',
+      batching: 'skip', // no head collects writes here
       confirmedAt: 'skip', // it matters only for a measured distance
       limits: 'skip',
       hooks: 'skip',
