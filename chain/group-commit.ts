@@ -44,9 +44,7 @@ export function lastToSend(replica: Replica, out: Outbox): Seq {
   measureReads(replica)
   if (log.last === batching.started) return log.last
   const startAt = asMillis(batching.startedAt + intervalOf(replica))
-  // Rule: batch-never-starts
-  const collects = startAt - nowMs >= WAIT_MS_MIN
-  if (collects) {
+  if (startAt - nowMs >= WAIT_MS_MIN) {
     out.holdLog(startAt)
     return batching.started
   }

@@ -50,12 +50,9 @@ export const CHAIN_RULES = {
     replica: { step: withNothingAbove },
     mutant: { change: (_real: unknown, replica: Replica) => durableOf(replica), noticed: { seed: 2 } },
   },
-  'batch-never-starts': {
-    rule: 'the head starts a batch when its time has come, even if no more writes arrive',
-    mutant: {
-      change: (_real: unknown, replica: Replica) => replica.batching.wasShared,
-      noticed: { seed: 1 },
-    },
+  'log-stays-held': {
+    rule: 'a head that has collected writes lets them go to its disk when their batch starts',
+    mutant: { change: 'remove', noticed: { seed: 12 } },
   },
   'forget-upstream': {
     rule: 'a replica remembers across a reconfiguration what is durable above it',
