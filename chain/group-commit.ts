@@ -40,7 +40,7 @@ export const readsFromHere = ({ batching, downstream }: Replica): number =>
  */
 export function lastToSend(replica: Replica, out: Outbox): Seq {
   const { batching, log, nowMs } = replica
-  if (out.holdLog === undefined) return log.last
+  if (out.holdLog === undefined || replica.limits.batchIntervalMsMax === 0) return log.last
   measureReads(replica)
   if (log.last === batching.started) return log.last
   const startAt = asMillis(batching.startedAt + intervalOf(replica))

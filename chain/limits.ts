@@ -44,7 +44,7 @@ export interface ChainLimits {
   readonly uncopiedBytesMax: number
   /** A head that copies slots from another chain reports its progress to the manager at this interval. */
   readonly moveReportMs: number
-  /** The head of a busy chain collects writes for at most this long (`group-commit.ts`). */
+  /** The head of a busy chain collects writes for at most this long (`group-commit.ts`); 0 for never. */
   readonly batchIntervalMsMax: number
   /** The rate of reads, of all members together, at which the head collects writes for the longest time. */
   readonly busyReadsPerSecond: number
@@ -140,6 +140,9 @@ export const CHAIN_LIMITS: ChainLimits = {
   stallMs: 3_000,
 }
 
+/** The limits for which 0 turns a feature off. */
+const OFF_AT_ZERO: ReadonlySet<string> = new Set<keyof ChainLimits>(['batchIntervalMsMax', 'delegationMs'])
+
 /** Returns the limits after checking them. @throws {RangeError} they contradict each other. */
 export function checkLimits(limits: ChainLimits): ChainLimits {
   const wrong: string[] = []
@@ -152,7 +155,8 @@ export function checkLimits(limits: ChainLimits): ChainLimits {
   if (limits.joinerBytesMax < limits.appendBytesMax) wrong.push('joinerBytesMax must hold one append')
   if (limits.copyShare > 1) wrong.push('copyShare must not exceed 1')
   if (limits.appendBytesMax > limits.inFlightBytesMax) wrong.push('inFlightBytesMax must hold one append')
-  for (const [name, value] of Object.entries(limits)) if (!(value > 0)) wrong.push(`${name} must be positive`)
+  for (const [name, value] of Object.entries(limits))
+    if (!(value > 0 || (value === 0 && OFF_AT_ZERO.has(name)))) wrong.push(`${name} must be positive`)
   if (wrong.length > 0) throw new RangeError(`chain limits: ${wrong.join('; ')}`)
   return limits
 }

@@ -34,6 +34,10 @@ export const serverCommand = command({
       CHAIN_LIMITS.delegationMs,
       'Milliseconds for which a client may answer reads from its cache. While clients cache, a failover takes up to this much longer',
     ),
+    'group-commit-ms': numberOr(
+      CHAIN_LIMITS.batchIntervalMsMax,
+      'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same',
+    ),
     'join-rate': numberOr(
       10,
       'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
@@ -68,6 +72,7 @@ export const serverCommand = command({
         site: args.site,
         sessionTimeoutMs: args['session-timeout'] ?? null,
         delegationMs: args['delegation-time'],
+        groupCommitMs: args['group-commit-ms'],
         coordinators: splitList(args.coordinator),
         clusterName: args.cluster,
         transport: args.transport,

@@ -55,6 +55,8 @@ interface ServerProcessOptions {
   readonly sessionTimeoutMs: number | null
   /** The longest time for which a client may cache a key. Default: that of the chain's limits. */
   readonly delegationMs?: number
+  /** The longest time for which a head collects writes; 0 for never. Default: that of the chain's limits. */
+  readonly groupCommitMs?: number
   readonly coordinators: readonly string[]
   readonly clusterName: string
   readonly transport: string
@@ -115,6 +117,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     limits: {
       ...(options.joinRate !== undefined && { copyShare: options.joinRate }),
       ...(options.delegationMs !== undefined && { delegationMs: options.delegationMs }),
+      ...(options.groupCommitMs !== undefined && { batchIntervalMsMax: options.groupCommitMs }),
     },
     programRunner: programRunnerOf(programs),
     transport: options.transport,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { Outbox, ReplicaEvent } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions.ts'
-import { CHAIN_LIMITS } from '../../chain/limits.ts'
+import { CHAIN_LIMITS, type ChainLimits } from '../../chain/limits.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { OPERATORS } from '../../protocol/access.ts'
@@ -29,9 +29,10 @@ class Chain {
   #nowMs = 1000
   #reads = { server: head, perSecond: 0 }
   #events: [ServerId, ReplicaEvent][] = []
-  readonly #members = new Map([head, middle, tail].map((self) => [self, this.#member(self)]))
+  readonly #members
 
-  constructor() {
+  constructor(limits: Partial<ChainLimits> = {}) {
+    this.#members = new Map([head, middle, tail].map((self) => [self, this.#member(self, limits)]))
     const members = [head, middle, tail].map((server) => ({
       server,
       incarnation,
@@ -48,8 +49,8 @@ class Chain {
     this.appends()
   }
 
-  #member(self: ServerId) {
-    const replica = createReplica({ chain, self, incarnation, store: new MemoryStore() })
+  #member(self: ServerId, limits: Partial<ChainLimits>) {
+    const replica = createReplica({ chain, self, incarnation, limits, store: new MemoryStore() })
     const asked = { untilMs: Number.POSITIVE_INFINITY }
     const out: Outbox = {
       send: (to, message) => {
@@ -131,8 +132,8 @@ class Chain {
 }
 
 /** Returns a chain with a busy head, in which a batch of two has just started and committed. */
-function afterBatch(perSecond = busyReadsPerSecond): Chain {
-  const chain = new Chain()
+function afterBatch(perSecond = busyReadsPerSecond, limits: Partial<ChainLimits> = {}): Chain {
+  const chain = new Chain(limits)
   chain.read(head, perSecond)
   chain.write(2)
   chain.sync(head, middle, tail)
@@ -174,6 +175,13 @@ test.each([
   expect(chain.appends()).toEqual(['head 3', 'middle 3'])
   chain.sync(head, middle, tail)
   expect(chain.at(head).replica.log.dirtyCount).toBe(0)
+})
+
+test('with an interval of 0, no write waits beside many reads', () => {
+  const chain = afterBatch(busyReadsPerSecond, { batchIntervalMsMax: 0 })
+  chain.write(2)
+  expect(chain.holdsLog).toBe(false)
+  expect(chain.appends()).toEqual(['head 2', 'middle 2'])
 })
 
 test('reads at the tail alone make the head collect writes, too', () => {
