@@ -87,8 +87,7 @@ const PORTABLE = [
   'learn/page/znode-stage',
   'sim/explore',
   'replication',
-  'compare/paper/craq',
-  'compare/paper/chain-replication',
+  'compare/experiment',
 ]
 
 /**

@@ -1,6 +1,6 @@
 import type { Done, Operation, Target } from '../../compare/load/target.ts'
 import type { LoadTask, Loop } from '../../compare/load/task.ts'
-import { ycsb } from '../../compare/workloads.ts'
+import { ycsb } from '../../compare/workload/workloads.ts'
 
 /**
  * Answers the operations of each iteration after `delayMs`. During a stall, it answers when the stall ends.

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { runLoad } from '../../compare/load/run-load.ts'
-import { ycsb } from '../../compare/workloads.ts'
+import { ycsb } from '../../compare/workload/workloads.ts'
 import { FakeTarget, loadTask } from './fake-target.ts'
 
 describe('a closed loop', () => {

@@ -3,7 +3,7 @@ import type { Operation } from '../../compare/load/target.ts'
 import type { WorkloadSpec } from '../../compare/load/task.ts'
 import { keyName } from '../../compare/workload/fnv-hash.ts'
 import { OperationStream } from '../../compare/workload/operation-stream.ts'
-import { YCSB, type YcsbLetter, ycsb } from '../../compare/workloads.ts'
+import { YCSB, type YcsbLetter, ycsb } from '../../compare/workload/workloads.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 const DRAWS = 20_000

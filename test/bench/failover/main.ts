@@ -6,7 +6,7 @@
  *     node dist/test/bench/failover/main.js --rounds 3 --only '^killed,' . ../before etcd zookeeper
  */
 import { parseArgs } from 'node:util'
-import { mdTable } from '../../../compare/report/markdown.ts'
+import { mdTable } from '../../../compare/report/markdown-table.ts'
 import { spreadOf, spreadText } from '../../../compare/statistics.ts'
 import { etcd } from '../../../compare/systems/etcd.ts'
 import { zookeeper } from '../../../compare/systems/zookeeper.ts'

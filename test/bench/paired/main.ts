@@ -7,7 +7,7 @@
  * times, because one start can be luckier than another.
  */
 import { parseArgs } from 'node:util'
-import { mdTable } from '../../../compare/report/markdown.ts'
+import { mdTable } from '../../../compare/report/markdown-table.ts'
 import { medianOf, spreadOf, spreadText } from '../../../compare/statistics.ts'
 import { inSlices, ratiosOf } from '../slices.ts'
 import { type Figures, parseCount, parseSide, RunningSide, type Side } from './side.ts'

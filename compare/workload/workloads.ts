@@ -1,14 +1,9 @@
 /** The workloads of a comparison, as data. */
-import type { KeyChooser, WorkloadSpec } from './load/task.ts'
-import { ZIPFIAN_CONSTANT } from './workload/zipfian.ts'
+import type { KeyChooser, WorkloadSpec } from '../load/task.ts'
+import { ZIPFIAN_CONSTANT } from './zipfian.ts'
 
 export const RECORDS = 10_000
-/** The highest number of operations in flight that the basic experiment (`headline`) measures. */
-export const DEEP = 256
 const UNIFORM: KeyChooser = { type: 'uniform' }
-
-/** Suffix for the name of the write load that runs beside the reads in a failure experiment. */
-export const WRITES_MEANWHILE = ': writes'
 
 interface Shape {
   readonly valueBytes: number
@@ -16,10 +11,7 @@ interface Shape {
   readonly keys?: KeyChooser
 }
 
-/**
- * Returns a workload of reads and overwrites in the given proportion. Equal workloads get equal names, so
- * that several experiments can share one measurement.
- */
+/** Returns a workload of reads and overwrites in the given proportion. */
 export function mix(readPercent: number, shape: Shape): WorkloadSpec {
   const read = readPercent / 100
   return {

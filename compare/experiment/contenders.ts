@@ -1,0 +1,82 @@
+/**
+ * What an experiment can name in `protocols`. A contender is one line in a chart: a system, and the way in
+ * which clients read from it.
+ */
+import { PROTOCOLS, REPLICATIONS, type Readers, type Replication } from '../../protocol/replication.ts'
+
+export type Contender = OurContender | PeerContender
+
+interface Named {
+  readonly name: string
+  /** The name in charts and tables. */
+  readonly title: string
+  readonly isLinearizable: boolean
+}
+
+/** A protocol on Catenary's servers. */
+export interface OurContender extends Named {
+  readonly kind: 'catenary'
+  readonly replication: Replication
+  /** Where clients send reads. With `any`, the experiment's `route` chooses. */
+  readonly readsAt: Readers
+  readonly consistency: 'strong' | 'eventual'
+  /**
+   * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which runs
+   * without the optimizations that the other protocols lack.
+   */
+  readonly deployed?: 'tcp' | 'nats' | 'redis'
+}
+
+/** Another project's store. */
+export interface PeerContender extends Named {
+  readonly kind: 'peer'
+}
+
+const TITLES: Readonly<Record<string, string>> = {
+  craq: 'CRAQ',
+  chain: 'Chain, tail reads',
+  raft: 'Raft, ReadIndex',
+  'raft-lease': 'Raft, leader reads',
+  'primary-backup': 'Primary/backup',
+  'primary-backup-local': 'Primary/backup, local reads',
+  hermes: 'Hermes',
+  abd: 'ABD',
+  'abd-no-write-back': 'ABD without write-back',
+}
+
+function protocol(replication: Replication, changes: Partial<OurContender> = {}): OurContender {
+  return {
+    kind: 'catenary',
+    name: replication,
+    title: TITLES[replication] ?? replication,
+    isLinearizable: !replication.endsWith('no-write-back'),
+    replication,
+    readsAt: replication.startsWith('raft') ? 'head' : PROTOCOLS[replication].readers,
+    consistency: 'strong',
+    ...changes,
+  }
+}
+
+const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): PeerContender => ({
+  kind: 'peer',
+  name,
+  title,
+  isLinearizable: reads === 'linearizable',
+})
+
+export const CONTENDERS: readonly Contender[] = [
+  ...REPLICATIONS.map((replication) => protocol(replication)),
+  protocol('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
+  protocol('craq', {
+    name: 'craq-eventual',
+    title: 'CRAQ, eventual reads',
+    isLinearizable: false,
+    consistency: 'eventual',
+  }),
+  protocol('craq', { name: 'catenary', title: 'Catenary', deployed: 'tcp' }),
+  protocol('craq', { name: 'catenary-nats', title: 'Catenary over NATS', deployed: 'nats' }),
+  protocol('craq', { name: 'catenary-redis', title: 'Catenary, Redis port', deployed: 'redis' }),
+  peer('etcd', 'etcd', 'linearizable'),
+  peer('zookeeper', 'ZooKeeper', 'stale'),
+  peer('jetstream', 'JetStream', 'stale'),
+]

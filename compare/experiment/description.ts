@@ -1,0 +1,115 @@
+/**
+ * The description of an experiment: a JSON file, the flags of `catenary compare`, or both. A flag has the name
+ * of its field. docs/EXPERIMENTS.md explains every field.
+ */
+import * as v from 'valibot'
+import { anyObject, byName, type Parsed, parseOrThrow } from '../../protocol/json.ts'
+import { YCSB_LETTERS } from '../workload/workloads.ts'
+import { costsSchema } from './costs.ts'
+import { ExperimentError } from './experiment-error.ts'
+import { METRIC_NAMES } from './metrics.ts'
+import { PARAMETER_NAMES } from './parameters.ts'
+
+export const DURABILITIES = ['durable', 'relaxed', 'memory'] as const
+export const KEY_DISTRIBUTIONS = ['uniform', 'zipfian', 'latest'] as const
+export const ROUTES = ['spread', 'nearest', 'own'] as const
+
+const numberOrText = v.union([v.number(), v.string()])
+const numbers = v.optional(
+  v.union([numberOrText, v.array(numberOrText)], 'a number, a list of numbers, or a range such as "1..64"'),
+)
+const texts = v.optional(v.array(v.string()))
+const within = (min: number, max: number) =>
+  v.message(v.pipe(v.number(), v.minValue(min), v.maxValue(max)), `a number from ${min} to ${max}`)
+const wholeWithin = (min: number, max: number) => v.pipe(within(min, max), v.integer('a whole number'))
+
+/** The fields that can differ between the cases of one experiment. */
+const SETTINGS = {
+  replicas: numbers,
+  chains: numbers,
+  durability: v.optional(v.picklist(DURABILITIES)),
+  cpu: numbers,
+
+  reads: numbers,
+  ycsb: v.optional(v.picklist(YCSB_LETTERS)),
+  keys: v.optional(v.picklist(KEY_DISTRIBUTIONS)),
+  records: numbers,
+  values: numbers,
+
+  outstanding: numbers,
+  rate: numbers,
+  clients: numbers,
+  route: v.optional(v.picklist(ROUTES)),
+
+  delay: numbers,
+  bandwidth: numbers,
+  site: texts,
+  link: texts,
+
+  slow: texts,
+  kill: texts,
+
+  seconds: v.optional(within(0.05, 3600)),
+  show: v.optional(v.pipe(v.array(v.picklist(METRIC_NAMES)), v.nonEmpty('a list with at least one figure'))),
+}
+
+const CASE = { name: v.string(), ...SETTINGS }
+
+const EXPERIMENT = {
+  title: v.optional(v.string()),
+  /** Remarks that the report prints, such as the source of a paper's figure. */
+  note: v.optional(v.string()),
+  protocols: v.optional(v.array(v.string())),
+  ...SETTINGS,
+  vary: v.optional(v.picklist(PARAMETER_NAMES)),
+  cases: v.optional(v.pipe(v.array(onlyFields(CASE)), v.nonEmpty('a list with at least one case'))),
+  starts: v.optional(wholeWithin(1, 100)),
+  rounds: v.optional(wholeWithin(1, 1000)),
+  warmUp: v.optional(within(0, 600)),
+  seed: v.optional(wholeWithin(0, 2 ** 31)),
+  simulate: v.optional(v.boolean()),
+  costs: v.optional(costsSchema),
+  /** The points `[x, y]` that a paper reports for each protocol, in the first figure of the first case. */
+  published: v.optional(byName(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
+}
+
+const descriptionSchema = onlyFields(EXPERIMENT)
+
+export type Description = Parsed<typeof descriptionSchema>
+export type Settings = Pick<Description, keyof typeof SETTINGS>
+
+/**
+ * Checks the fields of a description and their types. `experimentOf` checks what their values mean.
+ *
+ * @throws {ExperimentError} a field is unknown, or has a wrong type.
+ */
+export function parseDescription(data: unknown): Description {
+  return parseOrThrow(descriptionSchema as v.GenericSchema<unknown, Description>, data, ({ where, what }) => {
+    return new ExperimentError(where === '' ? what : `${where}: ${what}`)
+  })
+}
+
+/** An object in which an unknown field is an error, so that a misspelled setting is never ignored. */
+function onlyFields<Entries extends v.ObjectEntries>(entries: Entries) {
+  return v.pipe(
+    anyObject,
+    v.transform((data): unknown => data),
+    v.strictObject(entries, `one of the fields ${Object.keys(entries).join(', ')}`),
+  )
+}
+
+/** Settings of which an experiment can have only one. */
+export const ALTERNATIVES = [
+  ['reads', 'ycsb'],
+  ['outstanding', 'rate'],
+] as const
+
+/** Returns `base` with the settings of `changes`. A new setting also replaces its alternative. */
+export function overridden<Base extends Settings>(base: Base, changes: Partial<Base> | Settings): Base {
+  const given = Object.entries(changes).filter(([, value]) => value !== undefined)
+  const replaced: readonly string[] = ALTERNATIVES.filter((pair) =>
+    pair.some((name) => changes[name] !== undefined),
+  ).flat()
+  const kept = Object.entries(base).filter(([name]) => !replaced.includes(name))
+  return Object.fromEntries([...kept, ...given]) as Base
+}

@@ -1,0 +1,240 @@
+/**
+ * An experiment with all its defaults filled in. It is a list of points, and every contender is measured at
+ * every point. Real processes (`compare/measure`) and the simulator (`compare/simulate`) run the same
+ * experiment.
+ */
+import { PROTOCOLS, supports } from '../../protocol/replication.ts'
+import type { Loop, WorkloadSpec } from '../load/task.ts'
+import { mix, RECORDS, ycsb } from '../workload/workloads.ts'
+import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
+import { CONTENDERS, type Contender } from './contenders.ts'
+import { type Costs, DEFAULT_COSTS } from './costs.ts'
+import { ALTERNATIVES, type Description, overridden, type Settings } from './description.ts'
+import { ExperimentError } from './experiment-error.ts'
+import { type Fault, faultsOf } from './faults.ts'
+import type { MetricName } from './metrics.ts'
+import { type Network, networkOf } from './network.ts'
+import { PARAMETER_NAMES, PARAMETERS, type ParameterName, valuesOf } from './parameters.ts'
+
+export interface Experiment {
+  readonly description: Description
+  /** The first contender runs twice, and its second copy is the control. */
+  readonly contenders: readonly Contender[]
+  readonly cases: readonly Case[]
+  /** The points of all cases. A result names its point by the index in this list. */
+  readonly points: readonly Point[]
+  /** How often every system is started anew. In the simulator, each start has another seed. */
+  readonly starts: number
+  /** The number of slices of each contender at each point in one start. A point with faults gets only one. */
+  readonly rounds: number
+  /** How long each system works after its start before it is measured. The simulator needs no warm-up. */
+  readonly warmUpMs: number
+  readonly seed: number
+  /** The costs of the simulated machines, or null if the experiment runs on real processes. */
+  readonly costs: Costs | null
+}
+
+/** A part of an experiment that gets its own chart. At most one parameter varies in it. */
+export interface Case {
+  /** It is empty if the experiment has only one case. */
+  readonly name: string
+  readonly settings: Settings
+  readonly varies: ParameterName | null
+  readonly show: readonly MetricName[]
+  readonly points: readonly Point[]
+}
+
+/** The conditions of one measurement. */
+export interface Point {
+  /** The value of the parameter that varies, or null if none does. */
+  readonly x: number | null
+  readonly replicas: number
+  readonly chains: number
+  /** `durable` syncs before it acknowledges, `relaxed` syncs periodically, and `memory` never does. */
+  readonly durability: NonNullable<Settings['durability']>
+  /** The share of a core that each replica may use, or null for no limit. */
+  readonly cpuPercent: number | null
+  readonly workload: WorkloadSpec
+  /** The load of all clients together. Each has an equal share of it. */
+  readonly loop: Loop
+  readonly clients: number
+  /**
+   * Where a client sends the requests that any replica can take: to all in turn (`spread`), to the one that
+   * answers fastest (`nearest`), or to its `own`, which is `n1` for `client1`, and so on.
+   */
+  readonly route: NonNullable<Settings['route']>
+  readonly network: Network
+  /** If there are any, the measurement keeps a timeline. */
+  readonly faults: readonly Fault[]
+  /** The length of one slice. */
+  readonly sliceMs: number
+}
+
+const DEFAULT_PROTOCOLS = ['craq', 'raft-lease', 'abd']
+const POINTS_MAX = 200
+/** The keys and values of one replica may have this size. */
+const DATA_BYTES_MAX = 16e9
+/** By default there are fewer keys if their values would be larger than this together. */
+const DEFAULT_DATA_BYTES = 10e6
+/** An open loop sends no more while this many requests are in flight. They still count as late. */
+const OUTSTANDING_MAX = 1000
+const SLICE_MS = 400
+/** A slice lasts for at least this many delays of its slowest link. */
+const SLICE_DELAYS = 25
+/** By default the measurement goes on for this long after the last fault. */
+const AFTER_FAULT_MS = 6000
+
+/** @throws {ExperimentError} a setting is invalid, or two settings contradict each other. */
+export function experimentOf(description: Description): Experiment {
+  const isSimulated = description.simulate === true
+  if (description.costs !== undefined && !isSimulated)
+    throw new ExperimentError('costs: only simulated machines have costs; add --simulate')
+  const cases = casesOf(description)
+  const points = cases.flatMap((one) => one.points)
+  if (points.length > POINTS_MAX)
+    throw new ExperimentError(`the experiment has ${points.length} points, and may have ${POINTS_MAX}`)
+  const contenders = contendersOf(description.protocols ?? DEFAULT_PROTOCOLS)
+  for (const contender of contenders) refuseUnable(contender, points, isSimulated)
+  return {
+    description,
+    contenders,
+    cases,
+    points,
+    starts: description.starts ?? (isSimulated ? 2 : 3),
+    rounds: description.rounds ?? (isSimulated ? 1 : 3),
+    warmUpMs: (description.warmUp ?? 4) * 1000,
+    seed: description.seed ?? 1,
+    costs: isSimulated ? (description.costs ?? DEFAULT_COSTS) : null,
+  }
+}
+
+function contendersOf(names: readonly string[]): Contender[] {
+  if (names.length === 0) throw new ExperimentError('protocols: the list is empty')
+  return names.map((name, i) => {
+    if (names.indexOf(name) < i)
+      throw new ExperimentError(`protocols: ${name} is named twice; the first one always runs twice`)
+    const contender = CONTENDERS.find((known) => known.name === name)
+    if (contender !== undefined) return contender
+    const known = CONTENDERS.map((one) => one.name).join(', ')
+    throw new ExperimentError(`protocols: "${name}" is none of ${known}`)
+  })
+}
+
+function refuseUnable(contender: Contender, points: readonly Point[], isSimulated: boolean): void {
+  const { name } = contender
+  if (isSimulated && (contender.kind === 'peer' || contender.deployed !== undefined))
+    throw new ExperimentError(`protocols: ${name} runs only on real processes, so it cannot be simulated`)
+  const scans = points.some(({ workload }) => workload.shares.scan !== undefined)
+  if (scans && contender.kind === 'catenary' && !supports(PROTOCOLS[contender.replication], 'scan'))
+    throw new ExperimentError(`ycsb: workload E has scans, which ${name} does not support`)
+}
+
+/** Returns the named cases. If two parameters vary, each value of the second one makes a further case. */
+function casesOf(description: Description): Case[] {
+  refuseAlternatives(description)
+  const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
+    refuseAlternatives(changes)
+    const settings = overridden<Settings>(description, changes)
+    const { varies, second } = varyingOf(settings, description.vary)
+    if (second === null) return [caseOf(name, settings, varies)]
+    return valuesOf(second, settings[second] ?? []).map((value) => {
+      const phrase = PARAMETERS[second].phrase(value)
+      return caseOf(name === '' ? phrase : `${name}, ${phrase}`, { ...settings, [second]: value }, varies)
+    })
+  })
+  const repeated = cases.find(({ name }, i) => cases.findIndex((other) => other.name === name) < i)
+  if (repeated !== undefined) throw new ExperimentError(`cases: two of them are named "${repeated.name}"`)
+  return cases
+}
+
+function refuseAlternatives(settings: Settings): void {
+  for (const [one, other] of ALTERNATIVES)
+    if (settings[one] !== undefined && settings[other] !== undefined)
+      throw new ExperimentError(`${one} and ${other} exclude each other; give only one`)
+}
+
+/** Finds the parameter of the horizontal axis, and a second one that has several values. */
+function varyingOf(settings: Settings, chosen: ParameterName | undefined) {
+  const lists = PARAMETER_NAMES.filter((name) => {
+    const given = settings[name]
+    return given !== undefined && valuesOf(name, given).length > 1
+  })
+  const names = lists.join(' and ')
+  if (lists.length > 2) throw new ExperimentError(`${names} have several values, but only two parameters may`)
+  if (lists.length === 2 && !lists.some((name) => name === chosen))
+    throw new ExperimentError(`${names} have several values; --vary chooses one for the horizontal axis`)
+  const varies = (lists.length === 2 ? chosen : lists[0]) ?? null
+  return { varies, second: lists.find((name) => name !== varies) ?? null }
+}
+
+function caseOf(name: string, settings: Settings, varies: ParameterName | null): Case {
+  const points =
+    varies === null
+      ? [pointOf(settings, null)]
+      : valuesOf(varies, settings[varies] ?? []).map((x) => pointOf({ ...settings, [varies]: x }, x))
+  const usual: MetricName[] = settings.rate === undefined ? ['throughput'] : ['median', 'p99']
+  const hasFaults = points.some(({ faults }) => faults.length > 0)
+  return { name, settings, varies, show: settings.show ?? (hasFaults ? ['p99'] : usual), points }
+}
+
+function pointOf(settings: Settings, x: number | null): Point {
+  const number = (name: ParameterName) => {
+    const given = settings[name]
+    return given === undefined ? null : (valuesOf(name, given)[0] ?? null)
+  }
+  const replicas = number('replicas') ?? 3
+  const clients = number('clients') ?? (settings.route === 'own' ? replicas : 1)
+  const network = networkOf({
+    replicas,
+    clients,
+    delayMs: number('delay') ?? 0,
+    megabits: number('bandwidth'),
+    sites: settings.site ?? [],
+    links: settings.link ?? [],
+  })
+  const faults = faultsOf({ replicas, kills: settings.kill ?? [], slows: settings.slow ?? [] })
+  const [perSecond, outstanding] = [number('rate'), number('outstanding') ?? 64]
+  if (perSecond === null && outstanding < clients)
+    throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
+  const hasFarHosts = (settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)
+  return {
+    x,
+    replicas,
+    chains: number('chains') ?? 1,
+    durability: settings.durability ?? 'durable',
+    cpuPercent: number('cpu'),
+    workload: workloadOf(settings, number),
+    loop:
+      perSecond === null
+        ? { type: 'closed', outstanding }
+        : { type: 'open', perSecond, outstandingMax: OUTSTANDING_MAX },
+    clients,
+    route: settings.route ?? (hasFarHosts ? 'nearest' : 'spread'),
+    network,
+    faults,
+    sliceMs: sliceMsOf(settings, network, faults),
+  }
+}
+
+function workloadOf(settings: Settings, number: (name: ParameterName) => number | null): WorkloadSpec {
+  const valueBytes = number('values') ?? (settings.ycsb === undefined ? 100 : 1000)
+  const recordCount = number('records') ?? Math.min(RECORDS, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
+  if (recordCount * valueBytes > DATA_BYTES_MAX)
+    throw new ExperimentError(`records and values make more than ${DATA_BYTES_MAX / 1e9} GB for each replica`)
+  const workload =
+    settings.ycsb === undefined
+      ? mix(number('reads') ?? 95, { valueBytes, recordCount })
+      : ycsb(settings.ycsb, { valueBytes, recordCount })
+  const { keys: type } = settings
+  if (type === undefined) return workload
+  return { ...workload, keys: type === 'uniform' ? { type } : { type, constant: ZIPFIAN_CONSTANT } }
+}
+
+function sliceMsOf({ seconds }: Settings, { links }: Network, faults: readonly Fault[]): number {
+  const lastMs = faults.at(-1)?.atMs ?? null
+  if (seconds === undefined && lastMs !== null) return lastMs + AFTER_FAULT_MS
+  if (seconds === undefined) return Math.max(SLICE_MS, ...links.map(({ delayMs }) => SLICE_DELAYS * delayMs))
+  if (lastMs !== null && lastMs >= seconds * 1000)
+    throw new ExperimentError(`seconds: the measurement ends before its fault at ${lastMs / 1000} s`)
+  return seconds * 1000
+}

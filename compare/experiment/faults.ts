@@ -1,0 +1,56 @@
+/** The faults of an experiment. Times count from the beginning of the measurement. */
+import { ExperimentError } from './experiment-error.ts'
+
+/** `replica` is a position that counts from 0, where 0 is the head, the leader or the primary. */
+export type Fault =
+  /** The replica's process is killed, and does not return. */
+  | { readonly type: 'kill'; readonly replica: number; readonly atMs: number }
+  /** The replica works `times` as slowly from then on. */
+  | { readonly type: 'slow'; readonly replica: number; readonly atMs: number; readonly times: number }
+
+const SLOWNESS_MAX = 100
+
+/**
+ * Reads texts such as `n3@2s` (kills), and `n2=10x` or `last=10x@500ms` (slow replicas).
+ *
+ * @returns the faults in the order of their times.
+ * @throws {ExperimentError} a text is malformed, or names a replica that does not exist.
+ */
+export function faultsOf(settings: {
+  readonly replicas: number
+  readonly kills: readonly string[]
+  readonly slows: readonly string[]
+}): Fault[] {
+  const { replicas } = settings
+  const kills = settings.kills.map((text): Fault => {
+    const [, name, time] = /^(\w+)@(\d+(?:\.\d+)?m?s)$/.exec(text) ?? []
+    if (name === undefined || time === undefined)
+      throw new ExperimentError(`kill: write "${text}" like n3@2s or last@500ms`)
+    return { type: 'kill', replica: positionOf(name, replicas), atMs: msOf(time) }
+  })
+  const slows = settings.slows.map((text): Fault => {
+    const [, name, factor, time = '0s'] = /^(\w+)=(\d+(?:\.\d+)?)x(?:@(\d+(?:\.\d+)?m?s))?$/.exec(text) ?? []
+    const times = Number(factor)
+    if (name === undefined || times <= 1 || times > SLOWNESS_MAX)
+      throw new ExperimentError(
+        `slow: write "${text}" like n2=10x or last=10x@2s, with a factor above 1 and up to ${SLOWNESS_MAX}`,
+      )
+    return { type: 'slow', replica: positionOf(name, replicas), atMs: msOf(time), times }
+  })
+  const faults = [...kills, ...slows].sort((a, b) => a.atMs - b.atMs)
+  for (const [i, { type, replica }] of faults.entries())
+    if (faults.slice(0, i).some((earlier) => earlier.replica === replica && earlier.type === 'kill'))
+      throw new ExperimentError(`${type}: n${replica + 1} has been killed by then`)
+  return faults
+}
+
+export const faultText = (fault: Fault): string =>
+  `n${fault.replica + 1} ${fault.type === 'kill' ? 'is killed' : `turns ${fault.times} times slower`}`
+
+function positionOf(name: string, replicas: number): number {
+  const number = name === 'last' ? replicas : Number(/^n(\d+)$/.exec(name)?.[1])
+  if (number >= 1 && number <= replicas) return number - 1
+  throw new ExperimentError(`a fault names "${name}", but the replicas are n1 to n${replicas}, and last`)
+}
+
+const msOf = (time: string) => Number.parseFloat(time) * (time.endsWith('ms') ? 1 : 1000)

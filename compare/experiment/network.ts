@@ -1,0 +1,151 @@
+/**
+ * The network of an experiment. Its hosts are the replicas `n1`, `n2`, ... and the clients `client1`,
+ * `client2`, .... A replica is named after its position when the load begins, so `n1` is the head, the leader
+ * or the primary in every run. The coordinators are not hosts: their links are never delayed or narrowed.
+ */
+import { ExperimentError } from './experiment-error.ts'
+import { numberOf } from './parameters.ts'
+
+export interface Network {
+  /** The links that are delayed or narrowed, once for each direction. */
+  readonly links: readonly Link[]
+  /** The hosts that can send only so many Mbit/s to all others together, and receive as much. */
+  readonly bandwidths: Readonly<Record<string, number>>
+  /** The site of each host that has one. */
+  readonly sites: Readonly<Record<string, string>>
+}
+
+export interface Link {
+  readonly from: string
+  readonly to: string
+  /** The time that a message takes longer, one way. */
+  readonly delayMs: number
+  /** The bandwidth in Mbit/s, or null if only the bandwidths of the hosts limit it. */
+  readonly megabits: number | null
+}
+
+interface NetworkSettings {
+  readonly replicas: number
+  readonly clients: number
+  /** The delay of every link. */
+  readonly delayMs: number
+  /** The bandwidth of every replica. */
+  readonly megabits: number | null
+  /** Texts such as `east=n1,n2,client1`. */
+  readonly sites: readonly string[]
+  /** Texts such as `n5=20ms`, `n1=100Mbit`, `n1-n2=5ms,10Mbit` or `east-west=40ms`. */
+  readonly links: readonly string[]
+}
+
+/** Returns the name of a replica. `index` counts from 0. */
+export const replicaName = (index: number): string => `n${index + 1}`
+export const clientName = (index: number): string => `client${index + 1}`
+
+/** Whether nothing is delayed or narrowed. */
+export const isPlain = ({ links, bandwidths }: Network): boolean =>
+  links.length === 0 && Object.keys(bandwidths).length === 0
+
+export const linkOf = ({ links }: Network, ends: Pick<Link, 'from' | 'to'>): Link =>
+  links.find(({ from, to }) => from === ends.from && to === ends.to) ?? {
+    ...ends,
+    delayMs: 0,
+    megabits: null,
+  }
+
+/**
+ * Builds a network from its description. The delays that apply to one link add up, and the lowest bandwidth
+ * counts.
+ *
+ * @throws {ExperimentError} a text is malformed, or names a host or site that does not exist.
+ */
+export function networkOf(settings: NetworkSettings): Network {
+  const replicas = Array.from({ length: settings.replicas }, (_, i) => replicaName(i))
+  const clients = Array.from({ length: settings.clients }, (_, i) => clientName(i))
+  const hosts = [...replicas, ...clients]
+  const groups = new Map<string, readonly string[]>([
+    ...hosts.map((host) => [host, [host]] as const),
+    ['last', replicas.slice(-1)],
+    ['clients', clients],
+  ])
+  const sites = addSites(groups, settings.sites)
+  const rules = settings.links.map((text) => ruleOf(text, groups))
+
+  const bandwidths: Record<string, number> = {}
+  for (const host of hosts) {
+    const own = rules.filter(({ host: limited }) => limited === host).map(({ megabits }) => megabits)
+    const megabits = lowest([...own, replicas.includes(host) ? settings.megabits : null])
+    if (megabits !== null) bandwidths[host] = megabits
+  }
+  const links = hosts.flatMap((from) =>
+    hosts.flatMap((to): Link[] => {
+      if (from === to || (clients.includes(from) && clients.includes(to))) return []
+      const fitting = rules.filter((rule) => rule.joins(from, to) || rule.joins(to, from))
+      const delayMs = fitting.reduce((sum, rule) => sum + rule.delayMs, settings.delayMs)
+      const megabits = lowest(fitting.filter(({ host }) => host === null).map((rule) => rule.megabits))
+      return delayMs === 0 && megabits === null ? [] : [{ from, to, delayMs, megabits }]
+    }),
+  )
+  return { links, bandwidths, sites }
+}
+
+type Groups = Map<string, readonly string[]>
+
+/** Adds each site to the groups of hosts that a link may name. @returns the site of each host. */
+function addSites(groups: Groups, texts: readonly string[]): Record<string, string> {
+  const sites: Record<string, string> = {}
+  for (const text of texts) {
+    const [, site, list] = /^([a-z]\w*)=(.+)$/i.exec(text) ?? []
+    if (site === undefined || list === undefined)
+      throw new ExperimentError(`site: write "${text}" as NAME=HOSTS, such as east=n1,n2,client1`)
+    if (groups.has(site)) throw new ExperimentError(`site: the name ${site} is in use already`)
+    const members = list.split(',').flatMap((name) => groupOf(groups, { name, setting: 'site' }))
+    for (const host of members) {
+      if (sites[host] !== undefined) throw new ExperimentError(`site: ${host} is in ${sites[host]} already`)
+      sites[host] = site
+    }
+    groups.set(site, members)
+  }
+  return sites
+}
+
+/** One text of `link`. */
+interface Rule {
+  readonly delayMs: number
+  readonly megabits: number | null
+  /** The host, if the text names only one. Its bandwidth is then shared by all its links. */
+  readonly host: string | null
+  joins(from: string, to: string): boolean
+}
+
+function ruleOf(text: string, groups: Groups): Rule {
+  const [, first, second, list] = /^(\w+)(?:-(\w+))?=(.+)$/.exec(text) ?? []
+  const amounts = list?.split(',') ?? []
+  const [delay, ...moreDelays] = amounts.filter((amount) => /[mu]s$/i.test(amount))
+  const [bandwidth, ...moreBandwidths] = amounts.filter((amount) => /bit$/i.test(amount))
+  const understood = [delay, bandwidth].filter((amount) => amount !== undefined).length
+  if (first === undefined || understood !== amounts.length || moreDelays.length + moreBandwidths.length > 0)
+    throw new ExperimentError(
+      `link: write "${text}" like n5=20ms, n1=100Mbit, n1-n2=5ms,10Mbit or east-west=40ms`,
+    )
+  const near = groupOf(groups, { name: first, setting: 'link' })
+  const far = second === undefined ? null : groupOf(groups, { name: second, setting: 'link' })
+  if (near.length === 1 && far?.length === 1 && near[0] === far[0])
+    throw new ExperimentError(`link: both ends of "${text}" are ${near[0]}`)
+  return {
+    delayMs: delay === undefined ? 0 : numberOf('delay', delay),
+    megabits: bandwidth === undefined ? null : numberOf('bandwidth', bandwidth),
+    host: far === null && near.length === 1 ? (near[0] ?? null) : null,
+    joins: (from, to) => near.includes(from) && (far === null ? !near.includes(to) : far.includes(to)),
+  }
+}
+
+function groupOf(groups: Groups, { name, setting }: { name: string; setting: string }): readonly string[] {
+  const group = groups.get(name)
+  if (group !== undefined) return group
+  throw new ExperimentError(`${setting}: "${name}" is none of ${[...groups.keys()].join(', ')}`)
+}
+
+function lowest(limits: readonly (number | null)[]): number | null {
+  const given = limits.filter((limit) => limit !== null)
+  return given.length === 0 ? null : Math.min(...given)
+}

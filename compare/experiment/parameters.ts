@@ -1,0 +1,135 @@
+/** The numbers of an experiment. Each can be one value, or a list or range of values that it varies over. */
+import { ExperimentError } from './experiment-error.ts'
+
+interface Parameter {
+  /** The name of a chart's axis. */
+  readonly title: string
+  readonly min: number
+  readonly max: number
+  readonly isWhole: boolean
+  /** The units that may follow a number, in lower case, each with its factor. */
+  readonly units: Readonly<Record<string, number>>
+  /** Formats a value for a table or an axis. */
+  text(value: number): string
+  /** Formats a value so that it is understood without the axis. */
+  phrase(value: number): string
+}
+
+const THOUSANDS = { k: 1e3, m: 1e6 }
+const commas = (value: number) => value.toLocaleString('en')
+const bytes = (value: number) =>
+  value >= 1e6 ? `${value / 1e6} MB` : value >= 1000 ? `${value / 1000} kB` : `${value} B`
+
+function counted(title: string, one: string, max: number): Parameter {
+  const phrase = (value: number) => `${commas(value)} ${value === 1 ? one : title}`
+  return { title, min: 1, max, isWhole: true, units: THOUSANDS, text: commas, phrase }
+}
+
+export const PARAMETERS = {
+  replicas: counted('replicas', 'replica', 15),
+  chains: counted('chains', 'chain', 64),
+  reads: {
+    title: 'share of reads',
+    min: 0,
+    max: 100,
+    isWhole: false,
+    units: { '%': 1 },
+    text: (value) => `${value} %`,
+    phrase: (value) => (value === 0 ? 'only writes' : value === 100 ? 'only reads' : `${value} % reads`),
+  },
+  records: counted('keys', 'key', 10_000_000),
+  values: {
+    title: 'size of a value',
+    min: 1,
+    max: 1_000_000,
+    isWhole: true,
+    units: { b: 1, kb: 1e3, mb: 1e6 },
+    text: bytes,
+    phrase: (value) => `values of ${bytes(value)}`,
+  },
+  outstanding: counted('outstanding requests', 'outstanding request', 10_000),
+  rate: counted('offered requests a second', 'offered request a second', 10_000_000),
+  clients: counted('clients', 'client', 64),
+  delay: {
+    title: 'delay of every link, one way',
+    min: 0,
+    max: 1000,
+    isWhole: false,
+    units: { ms: 1, us: 0.001 },
+    text: (value) => `${value} ms`,
+    phrase: (value) => (value === 0 ? 'no delay' : `${value} ms on every link`),
+  },
+  bandwidth: {
+    title: 'bandwidth of each replica',
+    min: 0.1,
+    max: 1_000_000,
+    isWhole: false,
+    units: { kbit: 0.001, mbit: 1, gbit: 1000 },
+    text: (value) => `${commas(value)} Mbit/s`,
+    phrase: (value) => `${commas(value)} Mbit/s for each replica`,
+  },
+  cpu: {
+    title: 'share of a core for each replica',
+    min: 5,
+    max: 100,
+    isWhole: true,
+    units: { '%': 1 },
+    text: (value) => `${value} %`,
+    phrase: (value) => `${value} % of a core for each replica`,
+  },
+} as const satisfies Record<string, Parameter>
+
+export type ParameterName = keyof typeof PARAMETERS
+export const PARAMETER_NAMES = Object.keys(PARAMETERS) as readonly ParameterName[]
+
+/** A number, a list, or a text such as `1000`, `3,5,7`, `1k..50k` or `20ms`. */
+export type Numbers = number | string | readonly (number | string)[]
+
+/** A range is divided into at most this many values. */
+const STEPS_MAX = 7
+
+/**
+ * Returns the values of a parameter in ascending order, each once.
+ *
+ * @throws {ExperimentError} a value is no number, has a wrong unit, or is out of bounds.
+ */
+export function valuesOf(name: ParameterName, given: Numbers): number[] {
+  const items = [given].flat().flatMap((item) => String(item).split(','))
+  if (items.length === 0) throw new ExperimentError(`${name}: the list is empty`)
+  const values = items.flatMap((item) => {
+    const ends = item.split('..').map((text) => numberOf(name, text))
+    const [low = 0, high = low] = ends
+    if (ends.length > 2 || high < low)
+      throw new ExperimentError(`${name}: write the range "${item}" as LOWEST..HIGHEST`)
+    return stepsOf(low, high).map((value) => (PARAMETERS[name].isWhole ? Math.round(value) : value))
+  })
+  return [...new Set(values)].sort((a, b) => a - b)
+}
+
+/** @throws {ExperimentError} the text is no number, has a wrong unit, or is out of bounds. */
+export function numberOf(name: ParameterName, text: string): number {
+  const { min, max, isWhole, units }: Parameter = PARAMETERS[name]
+  const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z%]*)$/i.exec(text.trim()) ?? []
+  const factor = unit === '' ? 1 : Object.entries(units).find(([one]) => one === unit.toLowerCase())?.[1]
+  const value = rounded(Number(digits) * (factor ?? Number.NaN))
+  if (value >= min && value <= max && (!isWhole || Number.isInteger(value))) return value
+  const bounds = `from ${PARAMETERS[name].text(min)} to ${PARAMETERS[name].text(max)}`
+  throw new ExperimentError(`${name}: "${text}" is not a ${isWhole ? 'whole ' : ''}number ${bounds}`)
+}
+
+/** Divides a wide range at round numbers that grow by a factor (1, 2, 5, 10), and a narrow one evenly. */
+function stepsOf(low: number, high: number): number[] {
+  if (low === high) return [low]
+  if (low === 0 || high < 10 * low)
+    return [0, 1, 2, 3, 4, 5].map((i) => rounded(low + ((high - low) * i) / 5))
+  const decades = Array.from({ length: 11 }, (_, i) => 10 ** (i - 3))
+  const between = (factors: readonly number[]) =>
+    decades
+      .flatMap((decade) => factors.map((factor) => rounded(factor * decade)))
+      .filter((value) => value > low && value < high)
+  const inner = [between([1, 2, 5]), between([1, 3])].find((steps) => steps.length + 2 <= STEPS_MAX)
+  return [low, ...(inner ?? between([1])), high]
+}
+
+/** Removes the error of binary fractions, so that 0.1 × 3 is 0.3. */
+const rounded = (value: number) => Number(value.toPrecision(12))
