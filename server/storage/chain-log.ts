@@ -13,6 +13,8 @@ import type { RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
  * mark.
  */
 const MARK_EVERY = 1024
+/** An `encoded` record may hold many writes. It counts as one more record for each this many bytes. */
+const ENCODED_RECORD_BYTES = 1024
 
 interface Mark {
   readonly seq: number
@@ -227,7 +229,7 @@ export class ChainLog {
       if (record.type === 'entry') track.lastSeq = record.entry.seq
       else if ('to' in record) track.lastSeq = record.to.seq
       else if (record.type === 'member') track.member = { epoch: record.epoch, walPosition }
-      mark(track, walPosition)
+      mark(track, record, walPosition)
     }
     return byChain
   }
@@ -253,11 +255,12 @@ function note(track: ChainTrack, record: Wanted, walPosition: number): void {
     track.open.rewrites = track.rewrites
   }
   track.lastSeq = position.seq
-  mark(track, walPosition)
+  mark(track, record, walPosition)
 }
 
-function mark(track: ChainTrack, walPosition: number): void {
-  if (++track.sinceMark < MARK_EVERY) return
+function mark(track: ChainTrack, record: LogRecord, walPosition: number): void {
+  track.sinceMark += record.type === 'encoded' ? 1 + record.payload.length / ENCODED_RECORD_BYTES : 1
+  if (track.sinceMark < MARK_EVERY) return
   track.sinceMark = 0
   track.marks.push({ seq: track.lastSeq, walPosition })
 }

@@ -1,0 +1,41 @@
+import type { LogRecord } from '../../chain/events.ts'
+import { BaseHost, encodedRecord, type ProtocolEvent } from '../base-host.ts'
+import { Registers } from './registers.ts'
+
+/**
+ * The part of a host that joins `Registers` to the server's log and store. A subclass only calls `put`. The
+ * writes are logged at the end of the iteration, and `registers.durable` has grown when `run` gets `durable`.
+ */
+export abstract class RegisterHost<
+  Message,
+  OwnEvent extends { readonly type: string } = never,
+> extends BaseHost<Message, OwnEvent> {
+  readonly registers = new Registers(this.store)
+
+  override get keyCount(): number {
+    return this.registers.keyCount
+  }
+
+  restore(records: readonly LogRecord[]): void {
+    this.registers.restore(
+      records.flatMap((record) =>
+        record.type === 'encoded' ? { number: record.to.seq, payload: record.payload } : [],
+      ),
+    )
+  }
+
+  override step(event: ProtocolEvent<Message> | OwnEvent): void {
+    if (isDurable(event)) this.registers.onDurable(event.position.seq)
+    super.step(event)
+  }
+
+  override flush(): void {
+    super.flush()
+    for (const { number, payload } of this.registers.takeRecords())
+      this.persist(encodedRecord(number, payload))
+  }
+}
+
+const isDurable = (event: {
+  readonly type: string
+}): event is Extract<ProtocolEvent<never>, { type: 'durable' }> => event.type === 'durable'
