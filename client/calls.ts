@@ -173,6 +173,7 @@ export class Calls {
           id: this.#engine.newId(),
           destination: { type: 'slot', slot: slotOfCommand(built) },
           command: built,
+          policy: this.#policy,
           timeoutMs: this.timeoutOf(options),
           bytes: bytesOfCommand(built),
         },

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { addressIn } from '../protocol/address.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isNodeId } from '../protocol/ids.ts'
+import { unsupported } from '../protocol/replication.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import type { Credentials } from '../transport/node-scram.ts'
 import { openClientTransport } from '../transport/open-client.ts'
@@ -75,6 +76,7 @@ export interface ConnectOptions {
    * are written.
    *
    * `true` caches at most 10,000 keys and 64 MiB. `keysMax` and `bytesMax` set other limits. Default: false.
+   * A cluster whose replication protocol has no such caches refuses the option.
    */
   readonly cache?: boolean | Partial<CacheLimits>
   readonly limits?: Partial<ClientLimits>
@@ -177,7 +179,10 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
   const engine = new Engine({ state, bootstrap: addresses, loop: nodeLoop })
   const transport = await open(engine.events)
   try {
-    if (await engine.start(transport, connectTimeoutMs)) return engine
+    const isKnown = await engine.start(transport, connectTimeoutMs)
+    if (isKnown && state.cache !== null && !state.routing.delegates)
+      throw badArgument(`cache: ${unsupported('delegations')}`)
+    if (isKnown) return engine
     const { lastFailure } = engine
     if (lastFailure instanceof StoreError)
       throw new StoreError(lastFailure.code, `connect: ${lastFailure.message}`)

@@ -2,7 +2,7 @@ import * as v from 'valibot'
 import type { ChainConfig } from './chain-config.ts'
 import { asChainId, type ChainId, type Epoch, type Incarnation, type ServerId } from './ids.ts'
 import { count, ifValid, lenientObject, positiveCount, type Schema, validByName, validItems } from './json.ts'
-import { REPLICATIONS, type Readers, type Replication } from './replication.ts'
+import { REPLICATIONS, type Readers, type Replication, type Writers } from './replication.ts'
 import { type Placement, placementSchema } from './site-placement.ts'
 import { SLOT_COUNT } from './slots.ts'
 
@@ -246,6 +246,8 @@ export interface ClusterMap {
    * all members.
    */
   readonly readers?: Readers
+  /** Which members of a chain accept writes. Default: `head`. */
+  readonly writers?: Writers
   /**
    * Whether replicas grant delegations: short leases that let a client answer reads of a key from its cache.
    * Default: false.

@@ -3,17 +3,17 @@
  * simulator look up traits here, and never compare a protocol's name. The list is data only, because every
  * process imports it. The code of the protocols is in replication/.
  */
-import type { ChangesCommand, ReadCommand, WriteCommand } from './commands.ts'
+import type { ChangesCommand, Expiry, ReadCommand, WriteCommand } from './commands.ts'
 
 export interface ProtocolTraits {
   /** A description of the protocol in a few words. */
   readonly summary: string
   /**
    * Which members accept writes. `head` means that only one member does: a chain's head, a primary, or Raft's
-   * leader. The replicas report that member as the first one. Our clients send their writes to the first
-   * member even if the value is `any`.
+   * leader. The replicas report that member as the first one. `any` means that the protocol has no leader,
+   * and so no common log: clients spread their writes, open no session, and never repeat a write.
    */
-  readonly writers: 'head' | 'any'
+  readonly writers: Writers
   readonly readers: Readers
   /**
    * Whether the set of replicas can change.
@@ -27,6 +27,8 @@ export interface ProtocolTraits {
   readonly tickMs: number
 }
 
+export type Writers = 'head' | 'any'
+
 /** Which members answer strong reads. */
 export type Readers = 'any' | 'head' | 'tail'
 
@@ -38,6 +40,12 @@ export type Operation =
   | (ReadCommand | WriteCommand | ChangesCommand)['type']
   /** A put or delete that has a condition, such as compare-and-set. */
   | 'conditions'
+  /** A write that gives its key a time to live. */
+  | 'expiry'
+  /** An atomic read of several keys. */
+  | 'multi-get'
+  /** `catenary backup` copies the store of one replica. */
+  | 'backup'
   /** Clients answer reads from their own caches. */
   | 'delegations'
   /** Slots (hash ranges of keys) can move from one shard to another. */
@@ -51,6 +59,9 @@ const ORDERED_OPERATIONS: readonly Operation[] = [
   'delete',
   'scan',
   'conditions',
+  'expiry',
+  'multi-get',
+  'backup',
   'append',
   'prepend',
   'increment',
@@ -135,6 +146,9 @@ export const REPLICATIONS = Object.keys(PROTOCOLS) as readonly Replication[]
 export const hasFixedMembers = (replication: Replication): boolean =>
   PROTOCOLS[replication].members === 'fixed'
 
+export const isLeaderless = (replication: Replication): boolean =>
+  (PROTOCOLS[replication] as ProtocolTraits).writers === 'any'
+
 export const supports = ({ operations }: ProtocolTraits, operation: Operation): boolean =>
   operations === ALL_OPERATIONS || operations.includes(operation)
 
@@ -145,6 +159,28 @@ export function missingOperation(
 ): Operation | null {
   if (protocol.operations === ALL_OPERATIONS) return null
   if (!supports(protocol, command.type)) return command.type
+  if (command.type === 'get')
+    return command.keys.length > 1 && !supports(protocol, 'multi-get') ? 'multi-get' : null
+  if ('expiry' in command && expires(command.expiry) && !supports(protocol, 'expiry')) return 'expiry'
   const hasCondition = 'condition' in command && command.condition !== null
   return hasCondition && !supports(protocol, 'conditions') ? 'conditions' : null
+}
+
+const expires = (expiry: Expiry): boolean =>
+  expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== 0)
+
+/** What users call the operations whose names would tell them little. */
+const KNOWN_AS: Partial<Record<Operation, string>> = {
+  call: 'scripts, collections and Redis commands on keys',
+  changes: 'watches',
+  delegations: 'a cache in the client',
+  expiry: 'a time to live',
+  'multi-get': 'a read of several keys',
+}
+
+/** Returns the message with which an unsupported operation is refused. */
+export function unsupported(operation: Operation): string {
+  const words = KNOWN_AS[operation]
+  const explained = words === undefined ? '' : ` (${words})`
+  return `the replication protocol of this cluster does not support "${operation}"${explained}`
 }

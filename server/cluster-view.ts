@@ -4,7 +4,7 @@ import type { ClusterMap, ServerAddress, ServerRegistration } from '../protocol/
 import { keysOfCommand } from '../protocol/command-keys.ts'
 import type { ChangesCommand, Failure, ReadCommand, WriteCommand } from '../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
-import { missingOperation, type ProtocolTraits, supports } from '../protocol/replication.ts'
+import { missingOperation, type ProtocolTraits, supports, unsupported } from '../protocol/replication.ts'
 import { rangesHave, SLOT_COUNT, slotOf } from '../protocol/slots.ts'
 import type { Address } from '../protocol/transport.ts'
 import type { DataServerPorts } from './ports.ts'
@@ -144,6 +144,7 @@ export class ClusterView {
     this.#map ??= {
       clusterId: this.#clusterId,
       readers: this.protocol.readers,
+      ...(this.protocol.writers === 'any' && { writers: 'any' }),
       ...(supports(this.protocol, 'delegations') && { delegates: true }),
       chains: [...this.#shown.values()],
       addresses: Object.fromEntries(this.#addresses),
@@ -154,10 +155,7 @@ export class ClusterView {
   /** Returns why a command must not be passed to the replica of this chain, or null if it may. */
   refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangesCommand): Failure | null {
     const missing = missingOperation(this.protocol, command)
-    if (missing !== null) {
-      const message = `the replication protocol of this cluster does not support "${missing}"`
-      return { type: 'failure', code: 'BAD_ARGUMENT', message }
-    }
+    if (missing !== null) return { type: 'failure', code: 'BAD_ARGUMENT', message: unsupported(missing) }
     if (this.#owns(chain, command.type === 'changes' ? [] : keysOfCommand(command))) return null
     return { type: 'failure', code: 'WRONG_CHAIN', message: `not all keys belong to ${chain}` }
   }

@@ -66,6 +66,8 @@ export interface WriteOperation extends OperationBase {
    * caller may define other lanes, with numbers from `SLOT_COUNT` up.
    */
   readonly lanes?: readonly number[]
+  /** Which member gets the write, if every member accepts writes. Default: `spread`. */
+  readonly policy?: ReadPolicy
 }
 
 interface StatusOperation extends OperationBase {

@@ -1,6 +1,15 @@
 import type { Millis } from '../../protocol/ids.ts'
 
+/**
+ * What the client knows about its connection to a peer.
+ * - `none`: the peer has not answered since the connection last broke, or has never answered.
+ * - `doubted`: it has answered on this connection, but not since it was last suspected.
+ * - `good`: it has answered since then.
+ */
+type Contact = 'none' | 'doubted' | 'good'
+
 interface Peer {
+  contact: Contact
   /**
    * The peer's read latency, as a moving average over about eight answers. It is 0 before the first answer,
    * so that a new replica looks fastest and is tried soon.
@@ -62,8 +71,26 @@ export class Health {
   }
 
   /** Avoids this peer until it replies, or for a while, because its connection broke or it is silent. */
-  suspect(peer: string): void {
-    this.#peer(peer).suspectUntilMs = this.#nowMs + this.#suspectMs
+  suspect(name: string): void {
+    const peer = this.#peer(name)
+    peer.suspectUntilMs = this.#nowMs + this.#suspectMs
+    if (peer.contact === 'good') peer.contact = 'doubted'
+  }
+
+  disconnected(name: string): void {
+    this.suspect(name)
+    this.#peer(name).contact = 'none'
+  }
+
+  contact(peer: string): Contact {
+    return this.#peers.get(peer)?.contact ?? 'none'
+  }
+
+  /** Records that the peer has sent a map. So it is reachable, but it may still be unable to serve. */
+  reached(name: string): void {
+    const peer = this.#peer(name)
+    peer.suspectUntilMs = 0
+    peer.contact = 'good'
   }
 
   /**
@@ -95,6 +122,7 @@ export class Health {
   answered(name: string, latencyMs: number): void {
     const peer = this.#peer(name)
     peer.suspectUntilMs = 0
+    peer.contact = 'good'
     peer.heardAtMs = this.#nowMs
     const errorMs = peer.latencyMs === 0 ? 0 : latencyMs - peer.latencyMs
     peer.deviationMs += (Math.abs(errorMs) - peer.deviationMs) / 4
@@ -105,6 +133,7 @@ export class Health {
   heard(name: string): void {
     const peer = this.#peer(name)
     peer.suspectUntilMs = 0
+    peer.contact = 'good'
     peer.heardAtMs = this.#nowMs
   }
 
@@ -116,6 +145,7 @@ export class Health {
     let peer = this.#peers.get(name)
     if (peer === undefined) {
       peer = {
+        contact: 'none',
         latencyMs: 0,
         deviationMs: 0,
         heardAtMs: Number.NEGATIVE_INFINITY,

@@ -15,6 +15,8 @@ import type { Health } from './health.ts'
 export interface ChainRoute {
   readonly config: ChainConfig
   readonly head: ServerId | null
+  /** Whether the members are equals, so that each of them takes reads and writes. */
+  readonly isLeaderless: boolean
   /** All servers that may answer a read, in any site. */
   readonly allReaders: readonly ServerId[]
   /** The servers that get the reads first, for each policy. Empty only if no replica is serving. */
@@ -23,7 +25,16 @@ export interface ChainRoute {
 
 /** How many replicas a read may try before it pauses. A site or a zone is only a preference. */
 export const readerCount = (route: ChainRoute, policy: ReadPolicy): number =>
-  (policy === 'spread' || policy === 'nearest' ? route.allReaders : route.readers[policy]).length
+  (policy === 'spread' || policy === 'nearest' || route.isLeaderless
+    ? route.allReaders
+    : route.readers[policy]
+  ).length
+
+/**
+ * Whether a read must go to the tail, even if that is down. Without a leader, the tail is only a preference.
+ */
+export const isBoundToTail = (route: ChainRoute, policy: ReadPolicy): boolean =>
+  policy === 'tail' && !route.isLeaderless
 
 type SetAddress = (server: ServerId, address: Address | null) => void
 
@@ -66,6 +77,8 @@ export class Routing {
   #readers: Readers = 'any'
   /** Whether the replicas of this cluster grant delegations: leases that let a client cache a key. */
   delegates = false
+  /** Whether every member accepts writes (see `any-writer.ts`). */
+  isLeaderless = false
 
   /** `zone` and `site` say where the client is. Reads prefer the replicas there. */
   constructor(options: {
@@ -138,6 +151,7 @@ export class Routing {
     if (map.clusterId !== this.clusterId) return []
     this.#readers = map.readers ?? 'any'
     this.delegates = map.delegates ?? false
+    this.isLeaderless = map.writers === 'any'
     for (const [server, address] of Object.entries(map.addresses)) {
       this.#adoptAddress(asServerId(server), address, setAddress)
     }
@@ -187,6 +201,7 @@ export class Routing {
     return {
       config,
       head: config.members[0]?.server ?? null,
+      isLeaderless: this.isLeaderless,
       allReaders,
       readers: {
         spread,
@@ -233,7 +248,7 @@ export class Routing {
         : this.#roundRobin(candidates, health, avoid)
     if (first !== null) return first
     // None of the policy's replicas is healthy. Fall back to other replicas rather than fail the read.
-    const others = policy === 'tail' ? candidates : route.allReaders
+    const others = isBoundToTail(route, policy) ? candidates : route.allReaders
     return (
       (policy === 'nearest' ? this.#roundRobin(route.readers.spread, health, avoid) : null) ??
       this.#roundRobin(others, health, avoid) ??

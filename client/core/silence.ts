@@ -8,9 +8,10 @@
  *
  * A write has only one server to ask. It asks the other members for the map instead. They then send the next
  * configuration as soon as they have it, and the write follows the head (`onMap` in `step.ts`).
+ * Without a leader, the write must go on waiting, but later writes avoid the silent member.
  */
 import type { ClientOutbox, ReadOperation } from './events.ts'
-import type { ChainRoute } from './routing.ts'
+import { type ChainRoute, isBoundToTail } from './routing.ts'
 import type { ClientState, Request } from './state.ts'
 import { endTry, send } from './tries.ts'
 
@@ -25,9 +26,11 @@ export function checkSilence(state: ClientState, request: Request, out: ClientOu
   if (server === null || route === null) return
   // Measure up to the previous tick. If this process has been paused, replies may wait in its sockets now.
   const silentMs = state.tickedAtMs - Math.max(request.sentAtMs, health.heardAtMs(server))
-  if (operation.type === 'read' && operation.policy !== 'tail' && route.allReaders.length > 1) {
-    if (silentMs >= Math.max(limits.hedgeMinMs, health.patienceMs(server)))
-      hedge(state, request, { operation, route, server }, out)
+  const isLate = silentMs >= Math.max(limits.hedgeMinMs, health.patienceMs(server))
+  if (operation.type === 'read' && !isBoundToTail(route, operation.policy) && route.allReaders.length > 1) {
+    if (isLate) hedge(state, request, { operation, route, server }, out)
+  } else if (route.isLeaderless) {
+    if (isLate) health.suspect(server)
   } else if (silentMs >= limits.hedgeMinMs * WRITE_SILENCE_FACTOR) askOtherMembers(state, route, server, out)
 }
 

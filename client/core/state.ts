@@ -238,6 +238,10 @@ export const createRequest = (
   opens,
 })
 
+/** Whether writes carry an identity, keep their order, and may be retried. That needs a leader. */
+export const usesSessions = ({ exactlyOnce, routing }: ClientState): boolean =>
+  exactlyOnce && !routing.isLeaderless
+
 export function sessionOf(state: ClientState, chain: ChainId): ChainSession<Request> {
   let session = state.sessions.get(chain)
   if (session === undefined) {

@@ -5,7 +5,7 @@
  *
  * A strong read may be tried anywhere, any number of times. A write is tried again only under its identity
  * (session and request number), for which the head repeats the first result (ARCHITECTURE §3.2, trap 13).
- * Without an identity, a write that got no answer ends as indefinite.
+ * Without an identity, as in a cluster without a leader, a write that got no answer ends as indefinite.
  */
 
 import type { ServerMessage } from '../../protocol/client-messages.ts'
@@ -23,7 +23,7 @@ import { adoptMap, askForMap, mapArrived, mapRequestLost, renewMap, wantMap } fr
 import { NEXT } from './phases.ts'
 import { readerCount } from './routing.ts'
 import { checkSilence, learnFromHedge } from './silence.ts'
-import { type ClientState, createRequest, mayHaveHappened, type Request } from './state.ts'
+import { type ClientState, createRequest, mayHaveHappened, type Request, usesSessions } from './state.ts'
 import {
   beginAnew,
   complete,
@@ -100,7 +100,7 @@ function onSubmit(state: ClientState, operation: Operation, out: ClientOutbox): 
   state.outstandingBytes += operation.bytes
   if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) wantMap(state, out)
   const request = createRequest(state, operation, null)
-  if (operation.type === 'write' && state.exactlyOnce)
+  if (operation.type === 'write' && usesSessions(state))
     request.positions = state.lanes.join(operation, request)
   dispatch(state, request, out)
 }
@@ -126,6 +126,7 @@ function onMessage(state: ClientState, from: string, message: ServerMessage, out
     case 'map-reply':
       onMap(state, message.map, out)
       if (message.call === state.refresh?.call) mapArrived(state, out)
+      if (state.routing.isLeaderless) onReached(state, from, out)
       break
     case 'failed':
       if (message.failure.code === 'OTHER_CLUSTER') {
@@ -139,6 +140,15 @@ function onMessage(state: ClientState, from: string, message: ServerMessage, out
     default:
       unreachable(message)
   }
+}
+
+/** Sends the writes that have waited for a member of a leaderless cluster to answer (`any-writer.ts`). */
+function onReached(state: ClientState, server: string, out: ClientOutbox): void {
+  const wasConnected = state.health.contact(server) !== 'none'
+  state.health.reached(server)
+  if (wasConnected) return
+  for (const request of [...state.waiting])
+    if (request.operation.type === 'write' && request.server === null) dispatch(state, request, out)
 }
 
 const READ_RESULTS: ReadonlySet<OperationResult['type']> = new Set(['values', 'page', 'changes'])
@@ -169,7 +179,9 @@ function onResult(
   else state.health.heard(from)
   if (request.hedged.length > 0) learnFromHedge(state, request, call)
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN') return beginAnew(state, request, out)
-  if (kind !== 'status') noteSeen(request, result as Exclude<OperationResult, { type: 'status' }>)
+  // Without a leader there is no common log, and a version is not a position in one.
+  if (kind !== 'status' && !state.routing.isLeaderless)
+    noteSeen(request, result as Exclude<OperationResult, { type: 'status' }>)
   keepDelegated(state, { request, call, from }, result, out)
   complete(state, request, result, out)
 }
@@ -329,7 +341,8 @@ function retryElsewhere(state: ClientState, request: Request, out: ClientOutbox)
   const newer = route !== null && route.config.epoch > request.epoch
   const moved =
     operation.destination.type === 'slot' && state.routing.chainOfSlot(operation.destination.slot) !== chain
-  const others = operation.type === 'read' && route !== null ? readerCount(route, operation.policy) - 1 : 0
+  const hasChoice = route !== null && (operation.type === 'read' || route.isLeaderless)
+  const others = hasChoice ? readerCount(route, operation.policy ?? 'spread') - 1 : 0
   if (!newer && !moved && request.hops >= others) return wait(state, request, { refresh: true }, out)
   if (!newer) wantMap(state, out)
   request.hops++
@@ -356,7 +369,7 @@ function onTryLost(
 }
 
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
-  state.health.suspect(peer)
+  state.health.disconnected(peer)
   if (state.mapFrom === peer) state.mapFrom = null
   if (state.refresh?.peer === peer) mapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {

@@ -9,12 +9,20 @@ import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
 import { asSeq, asSessionId, type ChainId, type RequestId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { slotOf } from '../../protocol/slots.ts'
+import { chooseWriter } from './any-writer.ts'
 import type { ChainSession } from './chain-session.ts'
 import { wantsDelegation } from './delegated-reads.ts'
 import { describe } from './describe.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, WriteOperation } from './events.ts'
 import { wantMap } from './map-refresh.ts'
-import { type ClientState, createRequest, mayHaveHappened, type Request, sessionOf } from './state.ts'
+import {
+  type ClientState,
+  createRequest,
+  mayHaveHappened,
+  type Request,
+  sessionOf,
+  usesSessions,
+} from './state.ts'
 import {
   allBefore,
   getsNumberFirst,
@@ -166,9 +174,10 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
       request.settles = true
     } else if (!allBefore(request, isOnItsWay)) return hold(state, request)
   }
-  if (route.head === null) return wait(state, request, { refresh: true }, out)
+  const server = route.isLeaderless ? chooseWriter(state, request, route, out) : route.head
+  if (server === null) return wait(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
-  send(state, request, route.head, out)
+  send(state, request, server, out)
   releaseNext(state, request)
 }
 
@@ -192,7 +201,7 @@ export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
  * orders the transaction after earlier writes.
  */
 const needsNumber = (state: ClientState, request: Request, session: ChainSession<Request>): boolean =>
-  state.exactlyOnce &&
+  usesSessions(state) &&
   request.opens === null &&
   request.requestNumber === null &&
   (session.mayOpen || !onlyReads(request))
@@ -273,7 +282,7 @@ export function send(state: ClientState, request: Request, server: string, out: 
 export const isRetriable = (state: ClientState, request: Request): boolean =>
   request.operation.type === 'read' ||
   request.opens !== null ||
-  (request.operation.type === 'write' && state.exactlyOnce)
+  (request.operation.type === 'write' && usesSessions(state))
 
 function messageOf(state: ClientState, request: Request, call: number): ClientMessage {
   const { operation, chain, session } = request

@@ -6,6 +6,7 @@ import { CodecError } from './fields.ts'
 
 const clusterMapSchema: Schema<ClusterMap> = lenientObject({
   clusterId: v.string(),
+  writers: v.exactOptional(v.picklist(['head', 'any'])),
   readers: v.optional(v.picklist(['any', 'head', 'tail']), 'any'),
   delegates: ifValid(v.literal(true)),
   chains: v.array(chainConfigSchema),

@@ -9,6 +9,7 @@ import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { asChainId, asKey, type ChainId } from '../../protocol/ids.ts'
+import { supports, unsupported } from '../../protocol/replication.ts'
 import { sumOver } from '../../protocol/slots.ts'
 import type { Route } from '../../runtime/http/listener.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -50,6 +51,7 @@ export function backupRoute(options: {
         400,
         `this server writes backups of format ${FORMAT}: use \`catenary backup\` of its version`,
       )
+    if (!supports(server.view.protocol, 'backup')) return refuse(400, unsupported('backup'))
     const name = query.get('chain') ?? ''
     if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
     const unsure = await catchUp(server, asChainId(name))

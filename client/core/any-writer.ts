@@ -1,0 +1,39 @@
+/**
+ * Chooses the member for a write in a cluster without a leader. Such a cluster has no table of results, and a
+ * repeated write would get a second timestamp. So a write that may have arrived is never sent again, and one
+ * that goes to a dead member ends with an unknown outcome.
+ *
+ * Therefore a write is not used to find out whether a member is alive. It goes only to a member that has
+ * answered on its present connection. The others are asked for the map, which is harmless.
+ */
+import type { ServerId } from '../../protocol/ids.ts'
+import type { ClientOutbox } from './events.ts'
+import type { ChainRoute } from './routing.ts'
+import type { ClientState, Request } from './state.ts'
+
+/** Returns the member that gets the write, or null if the write must wait until one answers. */
+export function chooseWriter(
+  state: ClientState,
+  request: Request,
+  route: ChainRoute,
+  out: ClientOutbox,
+): ServerId | null {
+  const { routing, health } = state
+  const { operation } = request
+  const policy = ('policy' in operation ? operation.policy : null) ?? 'spread'
+  const refuser = request.lastFailure === null ? null : request.server
+  routing.nextRead(state)
+  const preferred = routing.reader(route, policy, health, refuser)
+  if (preferred !== null && health.contact(preferred) === 'good') return preferred
+  for (const server of route.allReaders) {
+    if (health.contact(server) === 'good' || health.isSuspect(server)) continue
+    health.suspect(server) // until it answers, so that it is asked only once in a while
+    out.send(server, { type: 'map-request', call: state.nextCall++ })
+  }
+  const members = [...route.readers[policy], ...route.allReaders]
+  return (
+    members.find((server) => server !== refuser && health.contact(server) === 'good') ??
+    members.find((server) => health.contact(server) !== 'none') ??
+    null
+  )
+}
