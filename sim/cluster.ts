@@ -7,7 +7,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type ClusterOptions, isWanted } from '../protocol/cluster.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
-import type { Replication } from '../protocol/replication.ts'
+import { isLeaderless, PROTOCOLS, type Replication } from '../protocol/replication.ts'
 import { PATHS } from '../runtime/cluster-znodes.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/edges.ts'
 import type { FurtherClient } from './client/further-client.ts'
@@ -32,6 +32,7 @@ import { World } from './kernel/world.ts'
 import { Observer } from './observer/observer.ts'
 import type { ClusterView } from './observer/view.ts'
 import { SimOperator } from './operator.ts'
+import { PlainGroups } from './plain-groups.ts'
 import { PrimaryBackupGroups } from './primary-backup-groups.ts'
 import { QuorumGroups } from './quorum-groups.ts'
 import type { SimulationFailure } from './result.ts'
@@ -100,11 +101,17 @@ interface SimClusterOptions {
   readonly onFailure?: (failure: SimulationFailure) => void
 }
 
-/** The invariant checker of each replication protocol. Null means that `ChainObserver` does the checks. */
-const GROUPS: Record<
-  Replication,
-  (new (...args: ConstructorParameters<typeof CopyGroups>) => CopyGroups) | null
-> = {
+/**
+ * The invariant checker of each replication protocol. Null means that `ChainObserver` does the checks. A
+ * protocol that is not listed gets `PlainGroups`.
+ */
+const GROUPS: {
+  readonly [Name in Replication]?:
+    | (new (
+        ...args: ConstructorParameters<typeof CopyGroups>
+      ) => CopyGroups)
+    | null
+} = {
   craq: null,
   chain: null,
   raft: QuorumGroups,
@@ -237,7 +244,7 @@ export class SimCluster extends World {
   }
 
   #makeCopies(): CopyGroups | null {
-    const Groups = GROUPS[this.shape.replication]
+    const { [this.shape.replication]: Groups = PlainGroups } = GROUPS
     return Groups === null ? null : new Groups(this.servers, this.chains)
   }
 
@@ -299,7 +306,10 @@ export class SimCluster extends World {
           : { onWrongVersion: ({ process }, wrong) => this.onBug(process, wrong) }),
         fence: (replica, message) => this.#fence(replica, message),
         onMessage: (server) => this.#see(server.process, () => this.observer.lookAtServer(server)),
-        ...(this.copies === null ? {} : { onCommitted: this.copies.onCommitted }),
+        // Without a leader, the replicas have no common log whose entries could be compared.
+        ...(this.copies === null || isLeaderless(replication)
+          ? {}
+          : { onCommitted: this.copies.onCommitted }),
       },
     })
     this.servers.push(server)
@@ -331,7 +341,8 @@ export class SimCluster extends World {
   }
 
   #makeWorkload(client: SimClient, caches: boolean): Workload {
-    const { thinkMs, echoShare, edgeShare } = this.shape
+    const { thinkMs, echoShare, edgeShare, replication } = this.shape
+    const hasOneLog = this.#options.slotsStay !== false && !isLeaderless(replication)
     return new Workload({
       client,
       rng: client.process.rng.fork('workload'),
@@ -340,7 +351,8 @@ export class SimCluster extends World {
       thinkMs,
       echoes: { share: echoShare, afterMs: this.#dirtyMs },
       edgeShare,
-      committed: this.#options.slotsStay === false ? null : this.#committed,
+      protocol: PROTOCOLS[replication],
+      committed: hasOneLog ? this.#committed : null,
       programs: this.#options.extend === undefined,
       caches,
     })

@@ -1,7 +1,7 @@
 /** Tests key expiry during a run, while faults skew the servers' clocks. */
 
 import { asMillis } from '../protocol/ids.ts'
-import { hasFixedMembers } from '../protocol/replication.ts'
+import { hasFixedMembers, PROTOCOLS, supports } from '../protocol/replication.ts'
 import { ExpiringKeys } from './client/expiring-keys.ts'
 import { SimClient } from './client/sim-client.ts'
 import type { SimCluster } from './cluster.ts'
@@ -15,6 +15,7 @@ const DELETED_WITHIN_S = 30
 
 /** Starts the client with expiring keys. No fault targets it. Returns null in a run without expiry. */
 export function startExpiringKeys(cluster: SimCluster, plan: FaultPlan): ExpiringKeys | null {
+  if (!supports(PROTOCOLS[cluster.shape.replication], 'expiry')) return null
   const { leasesHold, writesStay } = promisesOf(plan)
   const rng = cluster.clients[0]?.process.rng.fork('expiring keys')
   if (rng === undefined || !leasesHold || !writesStay || !rng.chance(SHARE_OF_RUNS)) return null

@@ -1,4 +1,10 @@
-import { hasFixedMembers, PROTOCOLS, type Replication, supports } from '../protocol/replication.ts'
+import {
+  hasFixedMembers,
+  isLeaderless,
+  PROTOCOLS,
+  type Replication,
+  supports,
+} from '../protocol/replication.ts'
 import type { Verdict } from './checker/verdict.ts'
 import { SimCluster } from './cluster.ts'
 import { faultTargetOf } from './cluster-faults.ts'
@@ -138,6 +144,7 @@ function drawShape(rng: Rng, options: SimulationOptions): ClusterShape {
     pace: rng.pick([1, 2, 2]),
     rests: true,
     ...drawReplication(rng, servers, options),
+    ...(isLeaderless(options.replication ?? 'craq') && drawLeaderless(rng.fork('leaderless'))),
     ...options.shape,
   }
 }
@@ -171,6 +178,14 @@ function drawReplication(
     retainedBytesMax: quorumRng.pick([100, 1_000, 64 * 1024 * 1024]),
   }
 }
+
+/** Without a leader, clients have no caches, hashes or ordered writes. They race for keys instead. */
+const drawLeaderless = (rng: Rng): Partial<ClusterShape> => ({
+  pipeliningClients: 0,
+  cachingClients: 0,
+  hashes: false,
+  echoShare: rng.pick([0.5, 1]),
+})
 
 /**
  * Share of the runs that are election storms: runs with only coordinators and frequent Raft elections. If

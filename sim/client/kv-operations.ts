@@ -11,6 +11,7 @@ import type {
   WriteCommand,
 } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
+import { type ProtocolTraits, supports } from '../../protocol/replication.ts'
 import type { KvExpect, KvInput, KvOutput, KvVersioned } from '../checker/operations.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { KeyGroup } from './key-groups.ts'
@@ -42,8 +43,15 @@ const WEIGHTS = {
   txn: 1,
 } as const
 
-type Kind = keyof typeof WEIGHTS
+export type Kind = keyof typeof WEIGHTS
 const KINDS = (Object.keys(WEIGHTS) as Kind[]).flatMap((kind) => new Array<Kind>(WEIGHTS[kind]).fill(kind))
+
+/** What a protocol must support for those kinds that do not have the name of their operation. */
+const NEEDS = { cas: 'conditions', txn: 'transaction' } as const
+
+/** Returns the kinds of operations that a protocol supports, each as often as its weight says. */
+export const kindsOf = (protocol: ProtocolTraits): readonly Kind[] =>
+  KINDS.filter((kind) => supports(protocol, kind === 'cas' || kind === 'txn' ? NEEDS[kind] : kind))
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -55,9 +63,9 @@ const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
  *
  * @param value - a unique value, which no earlier write has used.
  */
-export function draw(rng: Rng, group: KeyGroup, value: string): Drawn {
+export function draw(rng: Rng, group: KeyGroup, value: string, kinds: readonly Kind[] = KINDS): Drawn {
   const key = rng.pick(group.registers)
-  switch (rng.pick(KINDS)) {
+  switch (rng.pick(kinds)) {
     case 'get':
       return drawGet(rng, group)
     case 'multi-get':

@@ -2,13 +2,23 @@ import { READ_POLICIES } from '../../client/core/events.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Consistency } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { missingOperation, PROTOCOLS, type ProtocolTraits, supports } from '../../protocol/replication.ts'
 import { slotOf } from '../../protocol/slots.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { atEdges, toEdge } from './edges.ts'
 import type { HistoryRecorder } from './history.ts'
 import type { KeyGroup, KeyGroups } from './key-groups.ts'
-import { type Drawn, draw, drawConsistency, drawGet, getOf, outputOf } from './kv-operations.ts'
+import {
+  type Drawn,
+  draw,
+  drawConsistency,
+  drawGet,
+  getOf,
+  type Kind,
+  kindsOf,
+  outputOf,
+} from './kv-operations.ts'
 import { answerOf, asProgram } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 import { type CommittedHistory, WeakReadChecker } from './weak-reads.ts'
@@ -33,6 +43,8 @@ interface WorkloadOptions {
   readonly echoes: { readonly share: number; readonly afterMs: readonly [number, number] }
   /** Share of the operations that use a boundary value for a time, a number or a size. */
   readonly edgeShare: number
+  /** Only operations that this protocol supports are drawn. Default: craq. */
+  readonly protocol?: ProtocolTraits
   /** The committed history that weak reads are checked against, or null if it is not available. */
   readonly committed: CommittedHistory | null
   /**
@@ -57,6 +69,10 @@ const PROGRAM_SHARE = 0.1
  * are followed by repeated reads. `times`: the number of reads. `withinMs`: the longest pause between them.
  */
 const AGAIN = { share: 0.4, times: 8, withinMs: 300 } as const
+/**
+ * Without a leader, this share of the echoes are any operation on the key, so that writes race each other.
+ */
+const RIVAL_SHARE = 0.5
 /** Range of an operation's timeout, which is drawn on a logarithmic scale. */
 const TIMEOUT_MS = [2_000, 8_000] as const
 
@@ -86,8 +102,10 @@ export class Workload {
   readonly #rng: Rng
   readonly #history: HistoryRecorder
   readonly #processes: LogicalProcess[]
-  /** Logical clients that do nothing but read keys while another client is writing them. */
+  /** Logical clients that do nothing but use keys while another client is writing them. */
   readonly #echoes: LogicalProcess[] = []
+  readonly #protocol: ProtocolTraits
+  readonly #kinds: readonly Kind[]
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
   readonly #programRng: Rng
@@ -102,6 +120,8 @@ export class Workload {
     this.#options = options
     this.#client = options.client
     this.#rng = options.rng
+    this.#protocol = options.protocol ?? PROTOCOLS.craq
+    this.#kinds = kindsOf(this.#protocol)
     this.#echoRng = options.rng.fork('echoes')
     this.#edgeRng = options.rng.fork('edges')
     this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
@@ -164,11 +184,16 @@ export class Workload {
   readAll(groups: readonly KeyGroup[], done: () => void): void {
     const [one] = this.#processes
     if (one === undefined) return
-    const next = (at: number): void => {
-      const group = groups[at]
-      if (group === undefined) return done()
+    const reads = groups.flatMap((group) => {
       const keys = [...group.registers, group.counter]
-      this.#run(one, group, getOf(keys), (answered) => next(answered ? at + 1 : at))
+      return supports(this.#protocol, 'multi-get')
+        ? [{ group, keys }]
+        : keys.map((key) => ({ group, keys: [key] }))
+    })
+    const next = (at: number): void => {
+      const read = reads[at]
+      if (read === undefined) return done()
+      this.#run(one, read.group, getOf(read.keys), (answered) => next(answered ? at + 1 : at))
     }
     next(0)
   }
@@ -205,19 +230,26 @@ export class Workload {
 
   #draw(group: KeyGroup, value: string): Drawn {
     const [edges, share] = [this.#edgeRng, this.#options.edgeShare]
-    const drawn = draw(this.#rng, group, edges.chance(share / 2) ? toEdge(edges, value) : value)
-    const shown = edges.chance(share) ? atEdges(edges, drawn) : drawn
-    const isProgram = this.#options.programs && this.#programRng.chance(PROGRAM_SHARE)
+    const drawn = draw(this.#rng, group, edges.chance(share / 2) ? toEdge(edges, value) : value, this.#kinds)
+    const extreme = edges.chance(share) ? atEdges(edges, drawn) : drawn
+    const shown = missingOperation(this.#protocol, extreme.command) === null ? extreme : drawn
+    const hasPrograms = this.#options.programs && supports(this.#protocol, 'call')
+    const isProgram = hasPrograms && this.#programRng.chance(PROGRAM_SHARE)
     return isProgram && !group.inHashes ? asProgram(shown, false) : shown
   }
 
-  /** Schedules a read, by another process, of the key that is about to be written. */
+  /** Schedules an operation, by another process, on the key that is about to be written. */
   #echo(group: KeyGroup, key: Key): void {
     const { share, afterMs } = this.#options.echoes
     if (!this.#echoRng.chance(share)) return
     const [from, to] = afterMs
     this.#client.process.timers.after(from + this.#echoRng.fraction() * (to - from), () => {
-      if (!this.#finishing) this.#run(this.#idleEcho(), group, getOf([key]), () => {})
+      if (this.#finishing) return
+      const one = this.#idleEcho()
+      const isRival = this.#protocol.writers === 'any' && this.#echoRng.chance(RIVAL_SHARE)
+      const registers = key === group.counter ? group.registers : [key]
+      const drawn = isRival ? this.#draw({ ...group, registers }, this.#newValue(one)) : getOf([key])
+      this.#run(one, group, drawn, () => {})
     })
   }
 
@@ -270,7 +302,11 @@ export class Workload {
     const waiter = {
       done: (result: Parameters<typeof outputOf>[1]) => {
         close(one)
-        const output = outputOf(drawn.input, answerOf(drawn, result))
+        // Without a leader, a delete may store a tombstone even if the key is absent. The checker's model
+        // gives such a delete no version.
+        const isBlind = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
+        const output =
+          isBlind && result.type === 'written' ? {} : outputOf(drawn.input, answerOf(drawn, result))
         process.note('ok', () => `${op} ${JSON.stringify(output)}`)
         this.#checker?.saw(group.chain, result)
         if (output === null) this.#history.fail(op, result.type)
@@ -290,7 +326,8 @@ export class Workload {
       },
     }
     if (drawn.type === 'write') {
-      this.#client.submit({ ...common, type: 'write', command: drawn.command }, waiter)
+      const policy = this.#protocol.writers === 'any' ? this.#rng.pick(READ_POLICIES) : 'head'
+      this.#client.submit({ ...common, type: 'write', command: drawn.command, policy }, waiter)
       return
     }
     const policy = this.#rng.pick(READ_POLICIES)
@@ -307,7 +344,7 @@ export class Workload {
     if (open.isRead) return this.#history.fail(open.op, reason)
     this.#history.info(open.op, reason)
     open.group.unknown++
-    one.name = `${this.#client.process.name}/${one.number}.${++one.names}`
+    one.name = `${one.name.replace(/\.\d+$/, '')}.${++one.names}`
   }
 
   #readWeakly(one: LogicalProcess, group: KeyGroup): void {
