@@ -1,0 +1,108 @@
+import { expect, test } from 'vitest'
+import { asSeq } from '../../../protocol/ids.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, identityOf, type Sent } from './driver.ts'
+
+const MEMBERS = ['n1', 'n2', 'n3']
+const map = { ...fakeMap([fakeChain({ chain: 'c0', servers: MEMBERS })]), writers: 'any' } as const
+
+/** Answers the messages that were sent to living members, until none is left. Returns all writes. */
+function serve(driver: Driver, alive = MEMBERS): Sent[] {
+  const writes: Sent[] = []
+  for (let sent = driver.take(); sent.length > 0; sent = driver.take())
+    for (const { to, message } of sent) {
+      const { call } = message
+      if (message.type === 'write') writes.push({ to, message })
+      if (!alive.includes(to)) continue
+      if (message.type === 'map-request') driver.reply(to, { type: 'map-reply', call, map })
+      const result = { type: 'written', version: asSeq(65_536), number: null } as const
+      if (message.type === 'write') driver.reply(to, { type: 'write-reply', call, result })
+    }
+  return writes
+}
+
+/** Makes a write every 100 ms, and returns the members that got one. */
+function writers(driver: Driver, count: number, alive = MEMBERS): string[] {
+  const sent = Array.from({ length: count }, () => {
+    driver.after(100)
+    driver.put()
+    return serve(driver, alive)
+  })
+  return [...new Set(sent.flat().map(({ to }) => to))].sort()
+}
+
+function connected(): Driver {
+  const driver = Driver.knowing(map)
+  writers(driver, 1)
+  return driver
+}
+
+test('writes go to all members, without a session, and do not wait for each other', () => {
+  const driver = connected()
+  for (let i = 0; i < 3; i++) driver.put()
+  const sent = driver.take()
+  expect(sent.map(({ to }) => to).sort()).toEqual(MEMBERS)
+  expect(sent.map(identityOf)).toEqual([null, null, null])
+})
+
+test('a version is not sent back as a position in a log', () => {
+  const driver = connected()
+  driver.get({ consistency: { type: 'eventual' } })
+  expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 0 } })
+})
+
+test.each([
+  ['a broken connection', (driver: Driver, { to }: Sent) => driver.down(to), 'CONNECTION_LOST'],
+  ['an indefinite error', (driver: Driver, sent: Sent) => driver.fails(sent, 'TIMEOUT'), 'TIMEOUT'],
+  ['silence', () => {}, 'TIMEOUT'],
+])('a put is never repeated after %s, because it would get a second tag', (_, lose, code) => {
+  const driver = connected()
+  const id = driver.put('k', 3000)
+  lose(driver, driver.takeOne())
+  for (let ms = 0; ms < 3000; ms += 20) driver.after(20)
+  expect(serve(driver)).toEqual([])
+  expect(driver.ending(id)).toBe(`${code} indefinite`)
+})
+
+test('a refused write goes to another member at once', () => {
+  const driver = connected()
+  const id = driver.put()
+  const first = driver.takeOne()
+  driver.fails(first, 'NOT_SERVING')
+  expect(serve(driver).map(({ to }) => to === first.to)).toEqual([false])
+  expect(driver.ending(id)).toBe('written')
+})
+
+test('a dead member gets no write until it has answered again', () => {
+  const driver = connected()
+  driver.down('n2')
+  expect(writers(driver, 40, ['n1', 'n3'])).toEqual(['n1', 'n3'])
+  expect(writers(driver, 15)).toEqual(MEMBERS)
+})
+
+test('a silent member costs only the write that is in flight to it', () => {
+  const driver = connected()
+  driver.put('k', 1000)
+  const { to: silent } = driver.takeOne()
+  const others = MEMBERS.filter((name) => name !== silent)
+  for (const ms of [20, 20]) driver.after(ms)
+  expect(writers(driver, 40, others)).toEqual(others)
+})
+
+test('if no member answers, a write fails as definite', () => {
+  const driver = Driver.knowing(map)
+  const id = driver.put('k', 1000)
+  for (let ms = 0; ms < 1000; ms += 20) driver.after(20)
+  expect([serve(driver, []), driver.ending(id)]).toEqual([[], 'TIMEOUT definite'])
+})
+
+test.each(['head', 'tail'] as const)(
+  'a read for the %s goes to another member if that one is dead',
+  (policy) => {
+    const driver = connected()
+    driver.get({ policy })
+    const { to } = driver.takeOne()
+    driver.down(to)
+    expect(driver.takeRequests().map((sent) => sent.to === to)).toEqual([false])
+  },
+)
