@@ -44,7 +44,9 @@ export function strongRead(replica: Replica, read: ClientRead, out: Outbox, hold
 export function mayAnswerHere(replica: Replica, command: ReadCommand): boolean {
   // Rule: no-lease-check
   if (!isLeaseValid(replica)) return false
-  return isTail(replica) || !touchesDirty(replica, command)
+  // Rule: backup-reads-as-tail
+  const hasNewestCommit = isTail(replica) && !replica.hasPrimary
+  return hasNewestCommit || !touchesDirty(replica, command)
 }
 
 function touchesDirty(replica: Replica, command: ReadCommand): boolean {

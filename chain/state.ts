@@ -160,6 +160,11 @@ export interface Replica extends Extensions {
   readonly limits: ChainLimits
   /** Selects plain chain replication, without apportioned queries: only the tail answers strong reads. */
   readonly tailReadsOnly: boolean
+  /**
+   * Whether this replica is part of primary/backup, which reuses this code. A backup is the tail of a chain
+   * of two, but the primary decides what has committed.
+   */
+  readonly hasPrimary: boolean
   nowMs: Millis
   wallMs: Millis
   readonly counters: ReplicaCounters
@@ -263,6 +268,8 @@ export interface CoreOptions {
   readonly limits?: Partial<ChainLimits>
   /** Default: false. */
   readonly tailReadsOnly?: boolean
+  /** Default: false. */
+  readonly hasPrimary?: boolean
 }
 
 /** Creates the initial state of a replica. `createReplica` in `extensions.ts` calls it. */
@@ -272,6 +279,7 @@ export function newReplica(options: CoreOptions, extensions: Extensions): Replic
     self: options.self,
     limits: checkLimits({ ...CHAIN_LIMITS, ...options.limits }),
     tailReadsOnly: options.tailReadsOnly ?? false,
+    hasPrimary: options.hasPrimary ?? false,
     nowMs: asMillis(0),
     wallMs: asMillis(0),
     counters: {

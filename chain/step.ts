@@ -200,7 +200,12 @@ export function passesFence(
  * epochs. Most links survive a change of epoch without a new handshake, so nothing else would resend them
  * soon. Without this, clients would wait for the next heartbeat or retry.
  */
-function repeatFenced(replica: Replica, from: ServerId, { type, epoch }: ChainMessage, out: Outbox): void {
+export function repeatFenced(
+  replica: Replica,
+  from: ServerId,
+  { type, epoch }: ChainMessage,
+  out: Outbox,
+): void {
   if (type !== 'config' && type !== 'config-request') return
   const { config, upstream, downstream } = replica
   if (config === null || epoch !== config.epoch) return

@@ -11,6 +11,8 @@ export const INVARIANTS = {
   StoredBeforeObeyed: 'a member obeys a configuration only after it or a newer one is on its disk',
   EpochFence: 'a message from an older epoch changes no state',
   ReadUnderLease: 'a local strong read is answered only while the replica’s lease is live',
+  CommitAtPrimary:
+    'a backup that answers strong reads commits an entry only after a primary has committed it',
   CommitAfterReturn: 'no write commits while a client may still answer reads of its key by itself',
   ExpiryByHead:
     'a strong read shows a key that is past its time only if the head has found it alive, and hides none by a clock',

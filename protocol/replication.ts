@@ -137,6 +137,14 @@ export const PROTOCOLS = {
     operations: ORDERED_OPERATIONS,
     tickMs: CHAIN_TICK_MS,
   },
+  'primary-backup-local': {
+    summary: 'a primary that waits for all its backups, which answer reads, too',
+    writers: 'head',
+    readers: 'any',
+    members: 'managed',
+    operations: ORDERED_OPERATIONS,
+    tickMs: CHAIN_TICK_MS,
+  },
 } as const satisfies Record<string, ProtocolTraits>
 
 /** The name of a protocol, as in `--replication`. */

@@ -20,6 +20,7 @@ const HOSTS: Record<Replication, (options: HostOptions, rngFor: RngFor) => Repli
   raft: quorumHost(false),
   'raft-lease': quorumHost(true),
   'primary-backup': (options) => new PrimaryBackupHost(options),
+  'primary-backup-local': (options) => new PrimaryBackupHost({ ...options, localReads: true }),
 }
 
 export const protocolNamed = (name: Replication, rngFor: RngFor): ReplicationProtocol => ({

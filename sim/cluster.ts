@@ -117,6 +117,7 @@ const GROUPS: {
   raft: QuorumGroups,
   'raft-lease': QuorumGroups,
   'primary-backup': PrimaryBackupGroups,
+  'primary-backup-local': PrimaryBackupGroups,
 }
 
 /**

@@ -5,14 +5,39 @@ import { PrimaryBackupHost } from '../replication/primary-backup/host.ts'
 import { isPrimary, type PrimaryBackup } from '../replication/primary-backup/state.ts'
 import { CopyGroups, isFormed } from './copy-groups.ts'
 import { checkSurvives } from './rules/committed-entries.ts'
+import { must } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /**
  * Observes primary/backup groups, which the manager forms and changes like chains. Checks that no entry is
- * committed while a member could still lose it.
+ * committed while a member could still lose it, and that backups with local reads never commit first.
  */
 export class PrimaryBackupGroups extends CopyGroups {
   protected readonly sameness = 'CleanMeansCommitted'
+  /** The highest commit point that any member of a group has had. */
+  readonly #commits = new Map<ChainId, number>()
+  /** The members that were primaries after their last event. One event may both commit and end that role. */
+  readonly #primaries = new WeakSet<PrimaryBackup>()
+
+  override look(name: string): void {
+    const server = this.servers.find((one) => one.name === name)
+    if (server === undefined) return
+    for (const chain of this.logs.keys()) {
+      const state = stateAt(server, chain)
+      if (state === null || !state.localReads) continue
+      const { seq } = state.replica.log.commit
+      const highest = this.#commits.get(chain) ?? 0
+      must(
+        'CommitAtPrimary',
+        seq <= highest || isPrimary(state) || this.#primaries.has(state) || !state.replica.serving,
+        name,
+        () => `commits ${seq} of ${chain} as a backup; no primary has committed more than ${highest}`,
+      )
+      if (seq > highest) this.#commits.set(chain, seq)
+      if (isPrimary(state)) this.#primaries.add(state)
+      else this.#primaries.delete(state)
+    }
+  }
 
   protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
     checkSurvives(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {

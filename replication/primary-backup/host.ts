@@ -8,12 +8,12 @@ import { OutboxHost } from '../chain/outbox-host.ts'
 import { createPrimaryBackup, isPrimary, type PrimaryBackup, primaryFirst } from './state.ts'
 import { step } from './step.ts'
 
-/** Runs a primary or a backup in a data server (`--replication primary-backup`). */
+/** Runs a primary or a backup in a data server (`--replication primary-backup`, `primary-backup-local`). */
 export class PrimaryBackupHost extends OutboxHost {
   readonly state: PrimaryBackup
   readonly replica: Replica
 
-  constructor(options: HostOptions) {
+  constructor(options: HostOptions & { readonly localReads?: boolean }) {
     super(options)
     this.state = createPrimaryBackup(options)
     this.replica = this.state.replica

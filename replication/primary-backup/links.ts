@@ -49,6 +49,17 @@ function newLink(replica: Replica): Replica {
   return link
 }
 
+/**
+ * Forgets what the backups have confirmed. A primary does this if it has missed an epoch, because another
+ * member may have been the primary in it:
+ * 1. n3 confirms entry 9 to the primary n1. n2 does not have that entry.
+ * 2. n1 is asked to leave, so n2 is the primary, and n3 drops entry 9. n1 misses this epoch.
+ * 3. n1 is to stay after all. n2 gets entry 9 and confirms it, and n1 would commit it although n3 lacks it.
+ */
+export function forgetAcks({ links }: PrimaryBackup): void {
+  for (const { downstream } of links.values()) if (downstream !== null) downstream.received = NO_SEQ
+}
+
 export function onBackupLinks(state: PrimaryBackup, from: ServerId, message: LinkRequest, out: Outbox): void {
   const { replica } = state
   const link = state.links.get(from)
@@ -116,9 +127,15 @@ function leastDurable({ config, replica, links }: PrimaryBackup, without: Server
 }
 
 /**
- * Sends each backup the entries that it lacks. Each message also carries the last seq that is durable at the
- * other members. A change of that seq causes no message of its own: it is sent with the next entries or
- * heartbeat.
+ * Sends each backup the entries that it lacks. Each message also says how far the backup may commit.
+ *
+ * Without local reads, that is the last seq that is durable at the other members. A change of that seq causes
+ * no message of its own: it is sent with the next entries or heartbeat.
+ *
+ * With local reads, it is the primary's commit point, and is sent at once, because keys are dirty until it
+ * arrives. A backup must not commit before the primary:
+ * 1. A backup learns that a write is durable at all members, and returns its value to a client.
+ * 2. That backup's ack is still on its way, so the primary returns the older value to the next client.
  */
 export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
   const { replica } = state
@@ -126,7 +143,9 @@ export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
     const { downstream } = link
     if (downstream === null) continue
     const due = replica.nowMs - downstream.sentAt >= replica.limits.heartbeatMs
-    if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(state, server)
+    // Rule: backup-commits-first
+    if (state.localReads) link.walDurable = replica.log.commit.seq
+    else if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(state, server)
     pumpDownstream(link, out)
     pumpSnapshot(link, out)
   }

@@ -1,41 +1,39 @@
 /**
  * The read path of primary/backup. The primary answers strong reads under its lease, or after all backups
- * have confirmed that it is still the primary. Every member answers eventual reads.
+ * have confirmed that it is still the primary. It answers the backups' version queries under the same
+ * conditions. Every member answers eventual reads.
  */
 
 import { failure } from '../../chain/commands/refusals.ts'
-import type { ClearedRead, Outbox, ReplicaEvent, WaitingRead } from '../../chain/events.ts'
+import type { ClearedRead, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import {
   answerClean,
   answerHere,
   answerLater,
   failReads,
   isStillCleared,
+  isSurelyMember,
   refuseRead,
+  strongRead,
+  waitingReadOf,
 } from '../../chain/read-path.ts'
-import { isLeaseValid } from '../../chain/state.ts'
-import { holdsToken, weakRead } from '../../chain/weak-reads/weak-reads.ts'
+import { onWeakRead } from '../../chain/weak-reads/weak-reads.ts'
 import type { Seq, ServerId } from '../../protocol/ids.ts'
-import { isPrimary, type PrimaryBackup } from './state.ts'
+import { isPrimary, type PrimaryBackup, type Round } from './state.ts'
 
 type Read = Extract<ReplicaEvent, { type: 'read' }>
+type Waiting = Pick<Round, 'reads' | 'queries'>
 
-export function onRead(
-  state: PrimaryBackup,
-  { request, command, options, verdictAtWallMs }: Read,
-  out: Outbox,
-): void {
+export function onRead(state: PrimaryBackup, read: Read, out: Outbox): void {
   const { replica } = state
-  const refusal = refuseRead(replica, command)
+  const { request } = read
+  const refusal = refuseRead(replica, read.command)
   if (refusal !== null) return out.reply(request, refusal)
-  const read: WaitingRead = { request, command, options, since: replica.nowMs, verdictAtWallMs }
-  switch (options.consistency.type) {
+  switch (read.options.consistency.type) {
     case 'strong':
-      return strongRead(state, read, out)
+      return onStrongRead(state, read, out)
     case 'eventual':
-      if (holdsToken(replica, options.atLeast)) weakRead(replica, read, out)
-      else replica.behindReads.push(read)
-      return
+      return onWeakRead(replica, read, out)
     default:
       return out.reply(
         request,
@@ -44,18 +42,16 @@ export function onRead(
   }
 }
 
-function strongRead(state: PrimaryBackup, read: WaitingRead, out: Outbox): void {
+function onStrongRead(state: PrimaryBackup, read: Read, out: Outbox): void {
   const { replica } = state
-  if (!isPrimary(state)) {
+  if (isPrimary(state)) {
+    if (mayAnswer(state)) answerHere(replica, read, out)
+    else replica.waitingReads.push(waitingReadOf(replica, read))
+  } else if (state.localReads) strongRead(replica, read, out)
+  else {
     const message = `${replica.self} is a backup of ${replica.chain}; the primary answers strong reads`
-    return out.reply(read.request, failure('NOT_SERVING', message))
+    out.reply(read.request, failure('NOT_SERVING', message))
   }
-  if (state.waitingReads.length >= replica.limits.waitingReadsMax) {
-    const message = `${replica.self}: ${state.waitingReads.length} reads of ${replica.chain} wait; try again later`
-    return out.reply(read.request, failure('OVERLOADED', message))
-  }
-  if (mayAnswer(state)) answerHere(replica, read, out)
-  else state.waitingReads.push(read)
 }
 
 export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outbox): void {
@@ -68,35 +64,59 @@ export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outb
  * Whether the primary may answer a strong read from its store now. It needs no version query, because it
  * decides the commits itself.
  */
-const mayAnswer = (state: PrimaryBackup): boolean => isReadable(state) && isLeaseValid(state.replica)
+const mayAnswer = (state: PrimaryBackup): boolean => isReadable(state) && isSurelyPrimary(state)
+
+// Rule: primary-without-lease
+function isSurelyPrimary({ replica }: PrimaryBackup): boolean {
+  return isSurelyMember(replica)
+}
 
 /**
  * Whether the primary has committed every entry that the former primary may have committed and returned to
  * clients.
  */
-const isReadable = ({ replica, readableFrom }: PrimaryBackup): boolean =>
-  replica.log.commit.seq >= readableFrom
+// Rule: new-primary-answers-early
+function isReadable({ replica, readableFrom }: PrimaryBackup): boolean {
+  return replica.log.commit.seq >= readableFrom
+}
 
-function answer({ replica }: PrimaryBackup, reads: readonly WaitingRead[], out: Outbox): void {
+/** Takes a backup's version query. It is answered like a strong read, when the iteration ends. */
+export function onVersionQuery(state: PrimaryBackup, from: ServerId, query: number): void {
+  // A query must not join the round in flight, because backups may have replied before its reads began.
+  // Rule: query-joins-round
+  const queries = state.waitingQueries
+  if (isPrimary(state)) queries.set(from, query)
+}
+
+function answer({ replica, config }: PrimaryBackup, { reads, queries }: Waiting, out: Outbox): void {
+  if (config === null) return
+  for (const [backup, query] of queries)
+    out.send(backup, { type: 'version-reply', epoch: config.epoch, query, commit: replica.log.commit.seq })
   for (const read of reads) {
     replica.counters.localReads++
-    answerLater(replica, read, out)
+    answerLater(replica, { isAsked: true, ...read }, out)
   }
 }
 
+function takeWaiting(state: PrimaryBackup): Waiting {
+  const waiting = { reads: state.replica.waitingReads.splice(0), queries: state.waitingQueries }
+  state.waitingQueries = new Map()
+  return waiting
+}
+
 /**
- * Answers the waiting reads at the end of an event loop iteration. A primary without a lease first asks all
- * backups to confirm that it is still the primary (a barrier). Reads that arrive meanwhile share the next
- * barrier.
+ * Answers the waiting reads and version queries at the end of an event loop iteration. A primary without a
+ * lease first asks all backups to confirm that it is still the primary (a barrier). Reads that arrive
+ * meanwhile share the next barrier.
  */
 export function askBackups(state: PrimaryBackup, out: Outbox): void {
   const { replica, config } = state
-  if (state.waitingReads.length === 0 && state.round === null) return
-  if (config === null || !isPrimary(state) || !isReadable(state)) return
-  if (isLeaseValid(replica)) {
-    const reads = [...(state.round?.reads ?? []), ...state.waitingReads.splice(0)]
-    state.round = null // the lease has come before the backups' replies
-    return answer(state, reads, out)
+  if (replica.waitingReads.length + state.waitingQueries.size === 0 && state.round === null) return
+  if (config === null || !replica.serving || !isReadable(state)) return
+  if (isSurelyPrimary(state)) {
+    if (state.round !== null) answer(state, state.round, out) // the lease has come before the replies
+    state.round = null
+    return answer(state, takeWaiting(state), out)
   }
   if (state.round !== null) return
   const backups = config.members.filter(({ server }) => server !== replica.self)
@@ -104,8 +124,8 @@ export function askBackups(state: PrimaryBackup, out: Outbox): void {
   state.round = {
     query,
     waitsFor: new Set(backups.map(({ server }) => server)),
-    reads: state.waitingReads.splice(0),
     requestedAt: replica.nowMs,
+    ...takeWaiting(state),
   }
   replica.counters.barriers++
   replica.counters.barrierReads += state.round.reads.length
@@ -128,7 +148,7 @@ function answerRound(state: PrimaryBackup, out: Outbox): void {
   const { round } = state
   if (round === null || round.waitsFor.size > 0) return
   state.round = null
-  answer(state, round.reads, out)
+  answer(state, round, out)
 }
 
 /** Replies to the primary's barrier, which confirms that this backup is still in the same epoch. */
@@ -143,9 +163,11 @@ export function onBarrier(
   out.send(from, { type: 'barrier-reply', epoch: config.epoch, query, commit })
 }
 
+/** Cancels the round of an epoch that ends. Its reads wait for the next one, and the backups ask again. */
 export function takeBackRound(state: PrimaryBackup): void {
-  if (state.round !== null) state.waitingReads.unshift(...state.round.reads)
+  if (state.round !== null) state.replica.waitingReads.unshift(...state.round.reads)
   state.round = null
+  state.waitingQueries.clear()
 }
 
 /** Sends the barrier again to the backups that have not replied. Replies to the earlier copy still count. */
@@ -158,5 +180,5 @@ export function repeatRound({ round, replica, config }: PrimaryBackup, out: Outb
 
 export function abandonReads(state: PrimaryBackup, reason: string, out: Outbox): void {
   takeBackRound(state)
-  failReads(state.replica, state.waitingReads.splice(0), reason, out)
+  failReads(state.replica, state.replica.waitingReads.splice(0), reason, out)
 }

@@ -3,6 +3,8 @@
  * accepts writes and answers reads. It sends each entry to all backups at once, and commits the entry when it
  * is durable at all of them. Log, store, exactly-once, links and snapshots reuse the chain's code: the
  * primary and each backup form a chain of two, and all these chains share the primary's log.
+ *
+ * With `localReads`, the backups answer strong reads too, as CRAQ's replicas do (`backup-reads.ts`).
  */
 
 import type { WaitingRead } from '../../chain/events.ts'
@@ -12,6 +14,9 @@ import type { Replica } from '../../chain/state.ts'
 import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
 import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../protocol/ids.ts'
 
+/** Version queries that wait at the primary: the number of the newest query of each backup. */
+export type Queries = Map<ServerId, number>
+
 /**
  * One barrier that asks all backups whether they still follow the primary. It proves that a primary without a
  * lease has not been replaced.
@@ -20,6 +25,8 @@ export interface Round {
   readonly query: number
   readonly waitsFor: Set<ServerId>
   readonly reads: readonly WaitingRead[]
+  /** The version queries that this round answers. They arrived before it began. */
+  readonly queries: Queries
   /** When the barrier was last sent. */
   requestedAt: Millis
 }
@@ -30,6 +37,8 @@ export interface PrimaryBackup {
    * the chain that `viewOf` builds for this member.
    */
   readonly replica: Replica
+  /** Whether backups answer strong reads. They then commit only what the primary has committed. */
+  readonly localReads: boolean
   /** The configuration as the manager wrote it. */
   config: ChainConfig | null
   /**
@@ -42,18 +51,22 @@ export interface PrimaryBackup {
    * no read before it has committed that entry.
    */
   readableFrom: Seq
-  waitingReads: WaitingRead[]
+  /** The version queries that wait for the next round. The primary's own reads wait in `replica`. */
+  waitingQueries: Queries
   round: Round | null
   rounds: number
 }
 
-export function createPrimaryBackup(options: ReplicaOptions): PrimaryBackup {
+export function createPrimaryBackup(
+  options: ReplicaOptions & { readonly localReads?: boolean },
+): PrimaryBackup {
   return {
-    replica: createReplica(options),
+    replica: createReplica({ ...options, hasPrimary: true }),
+    localReads: options.localReads ?? false,
     config: null,
     links: new Map(),
     readableFrom: NO_SEQ,
-    waitingReads: [],
+    waitingQueries: new Map(),
     round: null,
     rounds: 0,
   }

@@ -13,19 +13,22 @@ import {
   onSnapshotPage,
   repairUpstream,
 } from '../../chain/link-upstream.ts'
+import { answerCommitted, abandonReads as stopReading } from '../../chain/read-path.ts'
 import { onStoreFlushed } from '../../chain/recovery/snapshot-incoming.ts'
 import { durableOf, isJoiner, selfMember } from '../../chain/state.ts'
 import { sendReport } from '../../chain/status/report.ts'
-import { passesFence } from '../../chain/step.ts'
+import { passesFence, repeatFenced } from '../../chain/step.ts'
 import { giveUpBehindReads, releaseBehindReads } from '../../chain/weak-reads/weak-reads.ts'
 import { onWrite } from '../../chain/write-path.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import type { ServerId } from '../../protocol/ids.ts'
+import { asMillis, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { askPrimary, onVersionReply, sendVersionQuery } from './backup-reads.ts'
 import {
   arrangeLinks,
   decide,
+  forgetAcks,
   meetingPoint,
   onBackupAck,
   onBackupLinks,
@@ -40,6 +43,7 @@ import {
   onBarrierReply,
   onClearedRead,
   onRead,
+  onVersionQuery,
   repeatRound,
   takeBackRound,
 } from './reads.ts'
@@ -68,7 +72,8 @@ export function step(state: PrimaryBackup, event: ReplicaEvent, out: Outbox): vo
     case 'write':
       return onWrite(replica, event, out)
     case 'message':
-      return onMessage(state, event.from, event.message, out)
+      onMessage(state, event.from, event.message, out)
+      return repeatDropped(state, event.from, event.message, out)
     case 'durable':
       if (learnDurable(replica, event)) advanceByRole(state, out)
       return
@@ -112,13 +117,18 @@ function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
   const { replica } = state
   if (config.chain !== replica.chain || config.epoch <= (state.config?.epoch ?? -1)) return
   const wasPrimary = isPrimary(state)
+  // Rule: primary-misses-epoch
+  if (config.epoch !== (state.config?.epoch ?? 0) + 1) forgetAcks(state)
   state.config = config
   // Reset `upstreamDurable`, which says how far the log is durable at the other members. Its value was about
   // the members of the old epoch. The primary sends a new value with each heartbeat.
   replica.upstreamDurable = replica.log.commit.seq
-  onConfig(replica, viewOf(config, replica.self), out)
   takeBackRound(state)
-  if (!isPrimary(state)) return retire(state, 'is not the primary', out)
+  onConfig(replica, viewOf(config, replica.self), out)
+  if (!isPrimary(state)) {
+    if (wasPrimary) retire(state, 'is not the primary', out)
+    return
+  }
   if (!wasPrimary) {
     state.links.clear()
     state.readableFrom = replica.log.last
@@ -142,7 +152,7 @@ function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, 
     case 'link-accept':
       return onPrimaryAccept(state, from, message, out)
     case 'append':
-      return onAppend(replica, from, message, out)
+      return onPrimaryAppend(state, from, message, out)
     case 'snapshot-page':
       return onSnapshotPage(replica, from, message, out)
     case 'barrier':
@@ -150,8 +160,9 @@ function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, 
     case 'barrier-reply':
       return onBarrierReply(state, from, message.query, out)
     case 'version-query':
+      return onVersionQuery(state, from, message.query)
     case 'version-reply':
-      return // primary/backup has no version queries
+      return onVersionReply(replica, message.query, message.commit, out)
     case 'expiry-query':
       return onExpiryQuery(replica, from, message, out)
     case 'expiry-verdict':
@@ -164,6 +175,32 @@ function onMessage(state: PrimaryBackup, from: ServerId, message: ChainMessage, 
     default:
       return unreachable(message)
   }
+}
+
+/**
+ * Sends again what another member has dropped while the two were in different epochs, as a chain does.
+ * Clients would otherwise wait for the next heartbeat or retry.
+ */
+function repeatDropped(state: PrimaryBackup, from: ServerId, message: ChainMessage, out: Outbox): void {
+  const { replica, config } = state
+  if ((message.type !== 'config' && message.type !== 'config-request') || message.epoch !== config?.epoch)
+    return
+  repeatFenced(replica, from, message, out)
+  const downstream = state.links.get(from)?.downstream ?? null
+  if (downstream !== null) downstream.sentAt = asMillis(0) // a heartbeat is due
+  if (replica.upstream?.server === from) askPrimary(replica, out)
+}
+
+/** Takes entries and the news of a commit, which may answer reads before their version query does. */
+function onPrimaryAppend(
+  { replica }: PrimaryBackup,
+  from: ServerId,
+  message: Extract<ChainMessage, { type: 'append' }>,
+  out: Outbox,
+): void {
+  const before = replica.log.commit.seq
+  onAppend(replica, from, message, out)
+  if (replica.log.commit.seq > before) answerCommitted(replica, out)
 }
 
 /**
@@ -191,6 +228,7 @@ function onPrimaryAccept(
   // A backup that receives a snapshot starts from an empty store, and serves again only when the snapshot is
   // complete.
   if (replica.incoming === null) replica.serving = serving
+  else stopReading(replica, 'receives a snapshot', out)
 }
 
 function onTick(state: PrimaryBackup, out: Outbox): void {
@@ -199,7 +237,8 @@ function onTick(state: PrimaryBackup, out: Outbox): void {
   giveUpBehindReads(replica, out)
   tendParked(replica, out)
   repeatRound(state, out)
-  const { upstream, limits, nowMs } = replica
+  const { upstream, query, limits, nowMs } = replica
+  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) askPrimary(replica, out)
   const above = upstream !== null && nowMs - upstream.heardAt >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(state) ?? above
   forgetUnwantedReads(replica, out)
@@ -215,7 +254,10 @@ function flush(state: PrimaryBackup, out: Outbox): void {
     pumpLinks(state, out)
     decide(state, out)
     askBackups(state, out)
-  } else ackDurable(state, out)
+  } else {
+    ackDurable(state, out)
+    sendVersionQuery(replica, out)
+  }
   sendReport(replica, out)
 }
 
@@ -237,4 +279,5 @@ function ackDurable({ replica }: PrimaryBackup, out: Outbox): void {
   })
   upstream.ackedReceived = durable
   upstream.ackWanted = false
+  upstream.ackedAt = replica.nowMs
 }

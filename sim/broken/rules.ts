@@ -4,6 +4,7 @@ import { EXPIRY_RULES } from './expiry-rules.ts'
 import { HEALTH_RULES } from './health-rules.ts'
 import { LEASE_RULES } from './lease-rules.ts'
 import { ORDER_RULES } from './order-rules.ts'
+import { PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
 import { RAFT_RULES } from './raft-rules.ts'
 import { REDIS_RULES } from './redis-rules.ts'
 import { SLOT_RULES } from './slot-rules.ts'
@@ -21,6 +22,7 @@ export const BROKEN_RULES = {
   ...REDIS_RULES,
   ...SUSPENSION_RULES,
   ...HEALTH_RULES,
+  ...PRIMARY_BACKUP_RULES,
   ...RAFT_RULES,
   ...ZNODE_RULES,
 }

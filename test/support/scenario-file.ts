@@ -52,6 +52,18 @@ function parseBlock(text: string, name: string): ScenarioBlock {
   }
 }
 
+/** Runs the commands of a scenario, and returns its text with the output that they have now. */
+export const replayScenario = ({ blocks }: ScenarioFile, world: { run(command: string): string }): string =>
+  printScenario(
+    blocks.map((block) => ({
+      ...block,
+      output: block.commands
+        .map((command) => world.run(command))
+        .filter((output) => output !== '')
+        .join('\n'),
+    })),
+  )
+
 export function printScenario(blocks: readonly ScenarioBlock[]): string {
   const texts = blocks.map(({ comment, commands, output }) =>
     [comment, ...commands, '----', output].filter((part) => part !== '').join('\n'),

@@ -28,7 +28,7 @@ import {
   type RequestId,
 } from '../../protocol/ids.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
-import { type ChainServer, ChainWorld, type Effect } from './chain-world.ts'
+import { type ChainServer, ChainWorld, type Effect, type WorldOptions } from './chain-world.ts'
 
 /** An rng for the worst case: everything that may be lost is lost. */
 class Fate extends Rng {
@@ -56,6 +56,13 @@ export class ScenarioWorld {
   #lines: string[] = []
   #quiet = false
   readonly #names = new Map<RequestId, string>()
+
+  readonly #protocol: Pick<WorldOptions, 'core' | 'siblings'>
+
+  /** @param protocol - the core that the replicas run. Default: CRAQ. */
+  constructor(protocol: Pick<WorldOptions, 'core' | 'siblings'> = {}) {
+    this.#protocol = protocol
+  }
 
   /** Runs one command and returns what the replicas did. */
   run(command: string): string {
@@ -96,6 +103,9 @@ export class ScenarioWorld {
         return this.#deliver(words)
       case 'break':
         return this.#running.breakLink(this.#server(first), this.#server(words[1]))
+      case 'lose':
+        this.#running.link(this.#server(first), this.#server(words[1])).length = 0
+        return
       case 'unreadable': {
         const [by, of] = [this.#server(first), this.#server(words[1])]
         const unreadable = { seq: asSeq(Number(words[2])), reason: 'expected a time' }
@@ -178,7 +188,7 @@ export class ScenarioWorld {
     const names = words.filter((word) => !word.includes('='))
     const members = names.includes('+') ? names.indexOf('+') : names.length
     const servers = names.filter((name) => name !== '+').length
-    const world = new ChainWorld({ seed: 0, servers, members, limits, rng: new Fate(0) })
+    const world = new ChainWorld({ seed: 0, servers, members, limits, rng: new Fate(0), ...this.#protocol })
     world.onEffect = (server, effect) => this.#onEffect(server, effect)
     this.#world = world
     this.#quiet = true
