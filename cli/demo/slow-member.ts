@@ -1,7 +1,7 @@
 /** The demo's chain gets a slow member. The manager demotes it, and takes it back when it is well. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
-import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
+import { slowDown as throttle } from '../../sim/local-cluster/slow-down.ts'
 import type { Load, Period } from './load.ts'
 
 const RUN_MS = 10
@@ -20,30 +20,21 @@ export async function slowDown(
   if (head === undefined || slow === undefined) return []
   const periods = [await load.measure('all are well', () => sleep(CALM_MS))]
   say(`${slow} (middle) runs for only ${RUN_MS} ms of every ${EVERY_MS}: it is alive, but slow`)
-  const cure = new AbortController()
-  const throttled = throttle(cluster.process(slow), cure.signal)
+  const { pid } = cluster.process(slow)
+  if (pid === null) return periods
+  const cure = throttle(pid, { times: EVERY_MS / RUN_MS, runMs: RUN_MS })
   try {
     periods.push(
       await load.measure(`${slow} is slow`, async () => say(await demotionOf(cluster, head, slow))),
     )
     periods.push(await load.measure(`${slow} is still slow`, () => sleep(CALM_MS)))
   } finally {
-    cure.abort()
-    await throttled
+    cure()
   }
   say(`${slow} runs at full speed again`)
   periods.push(await load.measure(`${slow} is well, and returns`, () => cluster.untilWhole()))
   say(`${slow} serves again`)
   return periods
-}
-
-async function throttle(process: LocalProcess, cured: AbortSignal): Promise<void> {
-  while (!cured.aborted) {
-    process.signal('SIGSTOP')
-    await sleep(EVERY_MS - RUN_MS)
-    process.signal('SIGCONT')
-    await sleep(RUN_MS)
-  }
 }
 
 /** Waits until the slow member is out of the chain, and returns the manager's note about that. */

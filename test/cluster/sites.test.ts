@@ -33,7 +33,7 @@ async function withSites(
   const directory = mkdtempSync(join(tmpdir(), 'catenary-sites-'))
   const named = (prefix: string, text: string) => [...text].map((site, i) => [`${prefix}${i + 1}`, site])
   const homes = Object.fromEntries([...named('n', servers), ...named('coordinator-', coordinators)])
-  const sites = new DistantSites({ homes, placement, directory })
+  const sites = new DistantSites({ homes, placement })
   const shape = { servers: servers.length, sessionTimeoutMs: 4000, site: sites.hostOf }
   const cluster = await layOutCluster({ directory, entry: builtEntry(), ...shape })
   const operator = new Operator(cluster)
@@ -73,7 +73,7 @@ async function withSites(
     throw new Error(`the logs are in ${cluster.logDirectory}`, { cause: error })
   } finally {
     await Promise.all([...clients.map((client) => client.close()), operator.close(), cluster.kill()])
-    sites.close()
+    await sites.close()
   }
   rmSync(directory, { recursive: true })
 }

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
+import { slowDown } from '../../sim/local-cluster/slow-down.ts'
 
 /** A delay that lasts until `heal`: the disk hangs, or the link is cut. */
 export const FOR_EVER_MS = 1e9
@@ -25,7 +26,7 @@ export class MemberFaults {
   }
   #delays: Record<string, Delays> = {}
   readonly #stopped = new Set<LocalProcess>()
-  #timer: NodeJS.Timeout | undefined
+  #cure = () => {}
 
   constructor() {
     this.#publish()
@@ -52,15 +53,12 @@ export class MemberFaults {
 
   /** Lets one process run only for `runMs` of every `everyMs`. */
   throttle(process: LocalProcess, times: { readonly runMs: number; readonly everyMs: number }): void {
-    this.freeze(process)
-    this.#timer = setTimeout(() => {
-      process.signal('SIGCONT')
-      this.#timer = setTimeout(() => this.throttle(process, times), times.runMs)
-    }, times.everyMs - times.runMs)
+    const { runMs, everyMs } = times
+    if (process.pid !== null) this.#cure = slowDown(process.pid, { times: everyMs / runMs, runMs })
   }
 
   heal(): void {
-    clearTimeout(this.#timer)
+    this.#cure()
     for (const process of this.#stopped) process.signal('SIGCONT')
     this.#stopped.clear()
     this.#delays = {}
@@ -69,7 +67,7 @@ export class MemberFaults {
 
   /** Call it after the cluster has stopped. */
   close(): void {
-    clearTimeout(this.#timer)
+    this.#cure()
     rmSync(this.#directory, { recursive: true, force: true })
   }
 

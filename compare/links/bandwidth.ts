@@ -1,0 +1,159 @@
+/**
+ * Decides when bytes have passed the narrow parts of a network. A flow is one direction of one connection. It
+ * uses the bandwidth of its sender, of its link and of its receiver. The flows that have something to send
+ * share each of these max-min fairly, which is what TCP approaches. So a heartbeat waits behind the bytes of
+ * its own connection, but not behind those of another.
+ *
+ * The model is a fluid: it has no packets, headers, losses or slow start. It reads no clock.
+ */
+import { type Link, linkOf, type Network } from '../experiment/network.ts'
+
+type Ends = Pick<Link, 'from' | 'to'>
+
+export interface Flow<Item> {
+  readonly ends: Ends
+  readonly queue: { readonly item: Item; bytesLeft: number }[]
+  /** The flow's present share. */
+  bytesPerMs: number
+}
+
+/** One direction of a host or of a link that is narrow. */
+interface Bottleneck {
+  readonly bytesPerMs: number
+}
+
+const BYTES_PER_MS_OF_MEGABIT = 125
+
+export class Bandwidth<Item> {
+  readonly #onSent: (item: Item, atMs: number) => void
+  #network: Network = { links: [], bandwidths: {}, sites: {} }
+  readonly #bottlenecks = new Map<string, Bottleneck>()
+  readonly #paths = new Map<Ends, readonly Bottleneck[]>()
+  readonly #busy = new Set<Flow<Item>>()
+  #nowMs = 0
+
+  /** @param onSent - is told when the last byte of an item has passed. It must not call this object. */
+  constructor(onSent: (item: Item, atMs: number) => void) {
+    this.#onSent = onSent
+  }
+
+  /** The time at which the next item will have passed, or Infinity if none waits. */
+  get nextMs(): number {
+    let waitMs = Number.POSITIVE_INFINITY
+    for (const flow of this.#busy) waitMs = Math.min(waitMs, waitMsOf(flow))
+    return this.#nowMs + waitMs
+  }
+
+  /** Changes the bandwidths, also for the bytes that wait already. */
+  setNetwork(network: Network, nowMs: number): void {
+    this.advance(nowMs)
+    this.#network = network
+    this.#bottlenecks.clear()
+    this.#paths.clear()
+    this.#share()
+  }
+
+  open(ends: Ends): Flow<Item> {
+    return { ends, queue: [], bytesPerMs: 0 }
+  }
+
+  /** Returns what a flow gets while it is alone, or Infinity if nothing limits it. */
+  bytesPerMsMax({ ends }: Flow<Item>): number {
+    return Math.min(...this.#pathOf(ends).map(({ bytesPerMs }) => bytesPerMs))
+  }
+
+  /** Queues an item behind the earlier ones of its flow. If nothing limits the flow, it passes at once. */
+  send(flow: Flow<Item>, { item, bytes }: { item: Item; bytes: number }, nowMs: number): void {
+    this.advance(nowMs)
+    if (this.#pathOf(flow.ends).length === 0) {
+      this.#onSent(item, nowMs)
+      return
+    }
+    flow.queue.push({ item, bytesLeft: bytes })
+    if (this.#busy.has(flow)) return
+    this.#busy.add(flow)
+    this.#share()
+  }
+
+  /** Lets time pass, and reports the items that have passed until then, in order. */
+  advance(nowMs: number): void {
+    while (this.#busy.size > 0) {
+      let first: Flow<Item> | null = null
+      for (const flow of this.#busy) if (first === null || waitMsOf(flow) < waitMsOf(first)) first = flow
+      if (first === null || this.#nowMs + waitMsOf(first) > nowMs) break
+      this.#drainUntil(this.#nowMs + waitMsOf(first))
+      const sent = first.queue.shift()
+      if (first.queue.length === 0) {
+        this.#busy.delete(first)
+        this.#share()
+      }
+      if (sent !== undefined) this.#onSent(sent.item, this.#nowMs)
+    }
+    this.#drainUntil(nowMs)
+  }
+
+  #drainUntil(atMs: number): void {
+    const passedMs = atMs - this.#nowMs
+    if (passedMs <= 0) return
+    for (const { queue, bytesPerMs } of this.#busy) {
+      const [head] = queue
+      if (head !== undefined) head.bytesLeft = Math.max(0, head.bytesLeft - passedMs * bytesPerMs)
+    }
+    this.#nowMs = atMs
+  }
+
+  /**
+   * Gives each busy flow its share. The bottleneck that offers its flows the least decides their share. What
+   * they leave of their other bottlenecks goes to the remaining flows in the same way.
+   */
+  #share(): void {
+    const uses = new Map<Bottleneck, { left: number; readonly flows: Set<Flow<Item>> }>()
+    for (const flow of this.#busy) {
+      flow.bytesPerMs = Number.POSITIVE_INFINITY
+      for (const bottleneck of this.#pathOf(flow.ends)) {
+        const use = uses.get(bottleneck) ?? { left: bottleneck.bytesPerMs, flows: new Set() }
+        uses.set(bottleneck, use)
+        use.flows.add(flow)
+      }
+    }
+    while (uses.size > 0) {
+      const { left, flows } = [...uses.values()].reduce((a, b) =>
+        a.left / a.flows.size <= b.left / b.flows.size ? a : b,
+      )
+      const share = left / flows.size
+      for (const flow of [...flows]) {
+        flow.bytesPerMs = share
+        for (const bottleneck of this.#pathOf(flow.ends)) {
+          const use = uses.get(bottleneck)
+          if (use === undefined) continue
+          use.left -= share
+          use.flows.delete(flow)
+          if (use.flows.size === 0) uses.delete(bottleneck)
+        }
+      }
+    }
+  }
+
+  #pathOf(ends: Ends): readonly Bottleneck[] {
+    const known = this.#paths.get(ends)
+    if (known !== undefined) return known
+    const { from, to } = ends
+    const { bandwidths } = this.#network
+    const path = [
+      this.#bottleneck(`${from}>`, bandwidths[from] ?? null),
+      this.#bottleneck(`${from}>${to}`, linkOf(this.#network, ends).megabits),
+      this.#bottleneck(`>${to}`, bandwidths[to] ?? null),
+    ].filter((bottleneck) => bottleneck !== null)
+    this.#paths.set(ends, path)
+    return path
+  }
+
+  #bottleneck(name: string, megabits: number | null): Bottleneck | null {
+    if (megabits === null) return null
+    const bottleneck = this.#bottlenecks.get(name) ?? { bytesPerMs: megabits * BYTES_PER_MS_OF_MEGABIT }
+    this.#bottlenecks.set(name, bottleneck)
+    return bottleneck
+  }
+}
+
+const waitMsOf = ({ queue, bytesPerMs }: Flow<unknown>): number => (queue[0]?.bytesLeft ?? 0) / bytesPerMs

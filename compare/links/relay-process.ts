@@ -1,0 +1,92 @@
+/**
+ * The process that carries all connections to the servers of one cluster. It listens on one Unix socket for
+ * each caller and port, so it knows both ends of a connection. Unix sockets also have small buffers, so a
+ * sender soon feels a narrow link. The process exits with its parent.
+ */
+import { once } from 'node:events'
+import { renameSync } from 'node:fs'
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Network } from '../experiment/network.ts'
+import { Shaper } from './shaper.ts'
+import { socketPath } from './via.ts'
+
+/** The relay answers each request with an empty message, once it has carried it out. */
+export type RelayRequest =
+  | { readonly type: 'open'; readonly ports: readonly RelayedPort[] }
+  /** The hosts of this network are named after the processes. */
+  | { readonly type: 'network'; readonly network: Network }
+
+export interface RelayedPort {
+  readonly server: string
+  readonly port: number
+  readonly callers: readonly { readonly name: string; readonly via: string }[]
+}
+
+/** How often the relay tries a port that refuses connections. */
+const RETRY_MS = 20
+
+const shaper = new Shaper()
+
+/** Accepts connections for one port of a server, and refuses them while the server does. */
+class PortRelay {
+  readonly #relayed: RelayedPort
+  #listeners: Server[] = []
+
+  constructor(relayed: RelayedPort) {
+    this.#relayed = relayed
+  }
+
+  async listen(): Promise<void> {
+    const { callers, port } = this.#relayed
+    const listeners = callers.map(async ({ name, via }) => {
+      // Node.js deletes the file of a socket when it stops listening. A renamed file stays, so that callers
+      // then get ECONNREFUSED, which is how they tell that a server is dead.
+      const path = socketPath(via, port)
+      const listener = createServer((caller) => this.#onCall(name, caller))
+      await once(listener.listen(`${path}.new`), 'listening')
+      renameSync(`${path}.new`, path)
+      return listener
+    })
+    this.#listeners = await Promise.all(listeners)
+  }
+
+  #onCall(name: string, caller: Socket): void {
+    const { server, port } = this.#relayed
+    const callee = connect({ host: '127.0.0.1', port, noDelay: true })
+    const closeCallee = shaper.copy({ source: caller, sink: callee, from: name, to: server })
+    const closeCaller = shaper.copy({ source: callee, sink: caller, from: server, to: name })
+    for (const socket of [caller, callee]) socket.on('error', () => {}) // `close` follows
+    caller.on('close', closeCallee)
+    // A caller dials again as soon as its connection closes. By then the relay must know whether to refuse.
+    callee.on('close', async () => {
+      if (!caller.destroyed && !(await accepts(port))) this.#refuseUntilBack()
+      closeCaller()
+    })
+  }
+
+  async #refuseUntilBack(): Promise<void> {
+    if (this.#listeners.length === 0) return
+    for (const listener of this.#listeners.splice(0)) listener.close()
+    do await sleep(RETRY_MS)
+    while (!(await accepts(this.#relayed.port)))
+    await this.listen()
+  }
+}
+
+function accepts(port: number): Promise<boolean> {
+  const socket = connect({ host: '127.0.0.1', port })
+  return once(socket, 'connect')
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy())
+}
+
+process.on('disconnect', () => process.exit())
+process.on('message', async (request: RelayRequest) => {
+  if (request.type === 'network') shaper.setNetwork(request.network)
+  else await Promise.all(request.ports.map((port) => new PortRelay(port).listen()))
+  process.send?.({})
+})

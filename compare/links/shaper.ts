@@ -1,0 +1,151 @@
+/**
+ * Copies bytes between sockets as a network would: first through its bandwidths, and then after its delay.
+ */
+import type { Socket } from 'node:net'
+import { type Link, linkOf, type Network } from '../experiment/network.ts'
+import { Alarm, nowMs } from './alarm.ts'
+import { Bandwidth, type Flow } from './bandwidth.ts'
+
+/** One direction of one connection. */
+interface Stream {
+  readonly source: Socket
+  readonly sink: Socket
+  readonly flow: Flow<Piece>
+  delayMs: number
+  bytesPerMsMax: number
+  /** The bytes that wait for bandwidth. */
+  unsentBytes: number
+  /** The pieces that wait for their delay to end, and their size. */
+  readonly flying: { readonly bytes: Buffer | null; readonly arrivalMs: number }[]
+  flyingBytes: number
+}
+
+/** Some bytes of a stream, or null for its end. */
+interface Piece {
+  readonly stream: Stream
+  readonly bytes: Buffer | null
+}
+
+/**
+ * The alarm is set this much too early, because it takes about so long to wake two threads. What is due
+ * within this time is delivered at once.
+ */
+const EARLY_MS = 0.1
+/** A narrow link delivers pieces that take this long to send, but no smaller ones than a packet. */
+const PIECE_MS = 1
+const PACKET_BYTES = 1460
+/** The sender is held back while its unsent bytes need longer than this. */
+const UNSENT_MS_MAX = 20
+/** The sender is held back while so many bytes are on their way, as by the window of TCP. */
+const WINDOW_BYTES = 16 * 1024 * 1024
+
+export class Shaper {
+  #network: Network = { links: [], bandwidths: {}, sites: {} }
+  readonly #streams = new Set<Stream>()
+  /** The streams that have bytes on their way. */
+  readonly #busy = new Set<Stream>()
+  readonly #bandwidth = new Bandwidth<Piece>((piece, atMs) => this.#onSent(piece, atMs))
+  readonly #alarm = new Alarm(() => this.#deliver())
+
+  /** The new network also applies to open connections. Their bytes stay in order. */
+  setNetwork(network: Network): void {
+    this.#network = network
+    this.#bandwidth.setNetwork(network, nowMs())
+    for (const stream of this.#streams) this.#configure(stream)
+    this.#deliver()
+  }
+
+  /**
+   * Copies one direction of a connection.
+   *
+   * @returns a function that closes the sink, after the bytes that are on their way and the link's delay.
+   */
+  copy({ source, sink, ...ends }: { source: Socket; sink: Socket } & Pick<Link, 'from' | 'to'>): () => void {
+    const flow = this.#bandwidth.open(ends)
+    const stream: Stream = {
+      source,
+      sink,
+      flow,
+      delayMs: 0,
+      bytesPerMsMax: 0,
+      unsentBytes: 0,
+      flying: [],
+      flyingBytes: 0,
+    }
+    this.#configure(stream)
+    this.#streams.add(stream)
+    source.on('data', (chunk: Buffer) => this.#onData(stream, chunk))
+    sink.on('drain', () => holdBack(stream))
+    sink.on('close', () => holdBack(stream))
+    return () => {
+      this.#bandwidth.send(flow, { item: { stream, bytes: null }, bytes: 0 }, nowMs())
+      this.#deliver()
+    }
+  }
+
+  #configure(stream: Stream): void {
+    stream.delayMs = linkOf(this.#network, stream.flow.ends).delayMs
+    stream.bytesPerMsMax = this.#bandwidth.bytesPerMsMax(stream.flow)
+  }
+
+  #onData(stream: Stream, chunk: Buffer): void {
+    const atMs = nowMs()
+    const pieceBytes = Math.max(PACKET_BYTES, Math.floor(stream.bytesPerMsMax * PIECE_MS))
+    stream.unsentBytes += chunk.length
+    for (let start = 0; start < chunk.length; start += pieceBytes) {
+      const bytes = chunk.subarray(start, start + pieceBytes)
+      this.#bandwidth.send(stream.flow, { item: { stream, bytes }, bytes: bytes.length }, atMs)
+    }
+    this.#deliver()
+    holdBack(stream)
+  }
+
+  #onSent({ stream, bytes }: Piece, atMs: number): void {
+    stream.unsentBytes -= bytes?.length ?? 0
+    stream.flyingBytes += bytes?.length ?? 0
+    stream.flying.push({ bytes, arrivalMs: atMs + stream.delayMs })
+    this.#busy.add(stream)
+  }
+
+  /** Writes what has arrived, and sets the alarm for the rest. */
+  #deliver(): void {
+    const atMs = nowMs()
+    this.#bandwidth.advance(atMs)
+    let nextMs = this.#bandwidth.nextMs
+    for (const stream of this.#busy) {
+      this.#deliverUntil(stream, atMs + EARLY_MS)
+      const [next] = stream.flying
+      if (next === undefined) this.#busy.delete(stream)
+      else nextMs = Math.min(nextMs, next.arrivalMs - EARLY_MS)
+      holdBack(stream)
+    }
+    this.#alarm.ringBy(nextMs)
+  }
+
+  #deliverUntil(stream: Stream, untilMs: number): void {
+    const { flying, sink } = stream
+    const waiting = flying.findIndex(({ arrivalMs }) => arrivalMs > untilMs)
+    if (waiting === 0) return
+    sink.cork()
+    for (const { bytes } of flying.splice(0, waiting === -1 ? flying.length : waiting)) {
+      stream.flyingBytes -= bytes?.length ?? 0
+      if (bytes === null) {
+        this.#streams.delete(stream)
+        sink.end()
+      } else if (sink.writable) sink.write(bytes)
+    }
+    sink.uncork()
+  }
+}
+
+/**
+ * Stops reading from a sender that is faster than its link or its receiver, and goes on when there is room.
+ */
+function holdBack({ source, sink, unsentBytes, flyingBytes, bytesPerMsMax }: Stream): void {
+  const isFull =
+    unsentBytes > bytesPerMsMax * UNSENT_MS_MAX ||
+    unsentBytes + flyingBytes > WINDOW_BYTES ||
+    sink.writableNeedDrain
+  if (isFull) source.pause()
+  else source.resume()
+}
