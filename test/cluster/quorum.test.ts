@@ -4,11 +4,11 @@ import { STORY_TIMEOUT_MS, type TestCluster, withCluster } from '../support/clus
 
 const WRITES = 40
 
-/** Returns the name of the server that reports itself as the leader. */
+/** Returns the name of the server that reports itself as the leader or the primary. */
 async function leaderOf(cluster: LocalCluster): Promise<string | null> {
   for (const { name } of cluster.servers) {
     const status = await cluster.serverStatus(name)
-    if (status?.replicas[0]?.role === 'leader') return name
+    if (['leader', 'primary'].includes(status?.replicas[0]?.role ?? '')) return name
   }
   return null
 }
@@ -43,6 +43,7 @@ async function killLeader({ cluster, connect }: TestCluster): Promise<void> {
 test.each([
   ['raft', 3],
   ['raft-lease', 5],
+  ['primary-backup-local', 3],
 ] as const)(
   '%s with %i members: the leader is killed, writes go on, nothing acknowledged is lost',
   { timeout: STORY_TIMEOUT_MS },

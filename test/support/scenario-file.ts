@@ -11,7 +11,7 @@ interface ScenarioBlock {
 /**
  * A test scenario as text. Each block has commands, a line `----`, and the expected actions of the replicas.
  */
-interface ScenarioFile {
+export interface ScenarioFile {
   /** The first comment, which says what the scenario shows. */
   readonly title: string
   readonly text: string
