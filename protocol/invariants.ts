@@ -31,6 +31,7 @@ export const INVARIANTS = {
   LogMatching: 'two logs that agree on an entry’s index and term agree on all before it',
   LeaderCompleteness: 'a committed entry is in the log of every later leader',
   StateMachineSafety: 'no two members apply different commands at one index',
+  PromiseKept: 'a member of a quorum votes for nobody while a leader’s lease may rest on its promise',
   EphemeralOwner: 'an ephemeral znode never outlives its session',
   WatchBeforeRead: 'a watch event reaches a client before any reply that reflects a later state',
   ZxidMonotone: 'a session never sees the tree go back',

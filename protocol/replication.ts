@@ -86,11 +86,6 @@ export const ALL_OPERATIONS: readonly Operation[] = [
  * wakes the process for about 0.2 ms. They would not lower latency, because requests never wait for a tick.
  */
 const CHAIN_TICK_MS = 105
-/**
- * The timer interval for Raft. It is shorter than that of a chain, because Raft measures its timeouts in
- * ticks.
- */
-export const QUORUM_TICK_MS = 25
 
 /**
  * `craq` is the store's own protocol. The others exist for comparison, and use the same listeners, logs and
@@ -119,7 +114,7 @@ export const PROTOCOLS = {
     readers: 'any',
     members: 'fixed',
     operations: ORDERED_OPERATIONS,
-    tickMs: QUORUM_TICK_MS,
+    tickMs: CHAIN_TICK_MS,
   },
   'raft-lease': {
     summary: 'a quorum, reads under the leader’s lease',
@@ -127,7 +122,7 @@ export const PROTOCOLS = {
     readers: 'any',
     members: 'fixed',
     operations: ORDERED_OPERATIONS,
-    tickMs: QUORUM_TICK_MS,
+    tickMs: CHAIN_TICK_MS,
   },
   'primary-backup': {
     summary: 'a primary that waits for all its backups',

@@ -104,6 +104,7 @@ export class Iteration {
     for (const { chain, config } of touched) if (config?.removed) replicas.remove(chain)
     peers.deliverOwn()
     if (this.#isResting && touched.some(({ isIdle }) => !isIdle)) this.#wake()
+    if (touched.some(this.#needsShorterTicks)) this.#tickEvery(1)
   }
 
   /** Lets each replica batch this iteration's output into one message for each neighbour. */
@@ -132,11 +133,20 @@ export class Iteration {
   }
 
   #tickEvery(factor: number): void {
-    const { options, ports } = this.#server
     this.#ticker?.cancel()
-    this.#tickMs = factor * (options.tickMs ?? options.protocol.tickMs)
-    this.#ticker = ports.timers.every(this.#tickMs, this.#onTick)
+    this.#tickMs = factor * this.#usualTickMs
+    this.#ticker = this.#server.ports.timers.every(this.#tickMs, this.#onTick)
   }
+
+  get #usualTickMs(): number {
+    const { options, replicas } = this.#server
+    let ms = options.tickMs ?? options.protocol.tickMs
+    for (const { tickMsMax } of replicas.values()) ms = Math.min(ms, tickMsMax ?? ms)
+    return ms
+  }
+
+  readonly #needsShorterTicks = ({ tickMsMax }: ReplicaHost): boolean =>
+    tickMsMax !== undefined && tickMsMax < this.#tickMs && !this.#isResting
 
   readonly #onTick = (): void => {
     const { options, log, replicas, health } = this.#server
@@ -156,7 +166,7 @@ export class Iteration {
   }
 
   #wake(): void {
-    if (this.#isResting) this.#tickEvery(1)
+    if (this.#tickMs !== this.#usualTickMs) this.#tickEvery(1)
     this.#idleTicks = 0
   }
 }

@@ -2,7 +2,7 @@ import type { Raft } from '../coordinator/raft/state.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import { QuorumHost } from '../replication/quorum/quorum-host.ts'
-import { decodeRaftMessage } from '../replication/quorum/wire.ts'
+import { decodeQuorumMessage } from '../replication/quorum/wire.ts'
 import { CopyGroups } from './copy-groups.ts'
 import { RaftObserver } from './observer/raft-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
@@ -59,7 +59,7 @@ export class QuorumGroups extends CopyGroups {
 
 /** Counts the log entries in a message between two members of a quorum. */
 export function raftEntryCount(payload: Uint8Array): number {
-  const message = decodeRaftMessage(payload)
+  const { message } = decodeQuorumMessage(payload)
   return message.type === 'append-entries' ? message.entries.length : 0
 }
 

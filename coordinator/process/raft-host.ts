@@ -76,6 +76,10 @@ interface RaftHostOptions {
   /** The list of coordinators that was stored with the snapshot, or null if there is none. */
   readonly membership: Membership | null
   readonly limits: Partial<RaftLimits>
+  /** Whether the leader sends each new commit index at once. Default: true. */
+  readonly hasEagerFollowers?: boolean
+  /** Whether a follower asks for a read index without waiting for its disk. Default: false. */
+  readonly readsSkipDisk?: boolean
   readonly hardState: HardState
   readonly entries: readonly LogEntry[]
   readonly storage: RaftStorage
@@ -119,6 +123,8 @@ export class RaftHost implements RaftOutbox {
       snapshot: options.snapshots.newest,
       rng: options.rng,
       limits: { ...DEFAULT_RAFT_LIMITS, ...options.limits },
+      hasEagerFollowers: options.hasEagerFollowers,
+      readsSkipDisk: options.readsSkipDisk,
     })
   }
 

@@ -17,6 +17,11 @@ export interface RecordLog {
    * Appends a record and returns its position. The record becomes durable only after this call has returned.
    */
   append(type: number, payload: Uint8Array): number
+  /**
+   * Appends consecutive entries in fewer records than one for each. A restart must get them as single `entry`
+   * records, which may share a position.
+   */
+  appendEntries?(entries: readonly LogEntry[]): void
   /** Records below this position are no longer needed. */
   dropBefore(position: number): void
 }
@@ -140,7 +145,8 @@ export class RaftStorage {
       const last = first.index + entries.length - 1
       this.#marks.push({ position: this.#log.lastPosition + 1, first: first.index, last })
     }
-    for (const entry of entries) this.#append({ type: 'entry', entry })
+    if (this.#log.appendEntries !== undefined) this.#log.appendEntries(entries)
+    else for (const entry of entries) this.#append({ type: 'entry', entry })
     this.#writes.push({ write, position: this.#log.lastPosition })
   }
 

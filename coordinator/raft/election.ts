@@ -7,6 +7,7 @@
 import type { RaftOutbox } from './events.ts'
 import type { LogIndex, MemberId, Term } from './ids.ts'
 import { asLogIndex, asTerm } from './ids.ts'
+import { checkRaftLimits, type RaftLimits } from './limits.ts'
 import type { RaftLog } from './log.ts'
 import { newestOf, votersIn } from './membership.ts'
 import type { PreVoteReply, PreVoteRequest, VoteReply, VoteRequest } from './messages.ts'
@@ -273,5 +274,25 @@ export function onTimeoutNow(raft: Raft, from: MemberId, out: RaftOutbox): void 
 
 export function restartElectionTimer(raft: Raft): void {
   raft.electionElapsed = 0
+  raft.electionTimeout = drawElectionTimeout(raft.rng, raft.limits)
+}
+
+/**
+ * Changes the timeouts of a running member. The ticks that have passed still count.
+ *
+ * @throws {RangeError} if the timeouts contradict each other.
+ */
+export function setTimeouts(
+  raft: Raft,
+  timeouts: Pick<RaftLimits, 'electionTicksMin' | 'electionTicksMax' | 'heartbeatTicks'>,
+): void {
+  const { electionTicksMin, electionTicksMax, heartbeatTicks } = raft.limits
+  const isSame =
+    timeouts.electionTicksMin === electionTicksMin &&
+    timeouts.electionTicksMax === electionTicksMax &&
+    timeouts.heartbeatTicks === heartbeatTicks
+  if (isSame) return
+  raft.limits = { ...raft.limits, ...timeouts }
+  checkRaftLimits(raft.limits)
   raft.electionTimeout = drawElectionTimeout(raft.rng, raft.limits)
 }

@@ -9,6 +9,9 @@ export const PACKED_TOGETHER = 256
  */
 const PACKED_BYTES_MAX = PACKED_TOGETHER * 4096
 
+/** The newest entries stay objects until this many newer ones exist, because they are still sent and applied. */
+const UNPACKED_MIN = 2 * PACKED_TOGETHER
+
 /** A run of consecutive entries whose commands are stored in one buffer. */
 interface PackedRun {
   readonly terms: readonly Term[]
@@ -33,7 +36,7 @@ export class EntryList {
    */
   #runs: Run[] = []
   #skipped = 0
-  /** The newest entries, as plain objects. They are packed once there are `PACKED_TOGETHER` of them. */
+  /** The newest entries, as plain objects. */
   #newest: LogEntry[] = []
   #firstIndex = asLogIndex(0)
 
@@ -44,9 +47,9 @@ export class EntryList {
   push(entry: LogEntry): void {
     if (this.length === 0) this.#firstIndex = entry.index
     this.#newest.push(entry)
-    if (this.#newest.length < PACKED_TOGETHER) return
-    this.#runs.push(packed(this.#newest))
-    this.#newest = []
+    if (this.#newest.length < UNPACKED_MIN + PACKED_TOGETHER) return
+    this.#runs.push(packed(this.#newest.slice(0, PACKED_TOGETHER)))
+    this.#newest = this.#newest.slice(PACKED_TOGETHER)
   }
 
   /** Returns the entry at a position, or `null` if the position is outside the list. */

@@ -60,8 +60,8 @@ export type RaftEvent =
   | { readonly type: 'transfer-leadership'; readonly to: MemberId }
   /**
    * A connection to this member was refused, so its process has ended. If it was the leader, the election
-   * begins without the election timeout. A wrong event is safe. Never send it to a group whose leader reads
-   * under a lease, because that lease rests on the election timeout.
+   * begins without the election timeout. A wrong event is safe. If the leader reads under a lease, that lease
+   * must not rest on the election timeout.
    */
   | { readonly type: 'member-gone'; readonly member: MemberId }
   /**

@@ -301,7 +301,7 @@ const SHAPES: { readonly [Type in RaftMessageType]: Shape<Extract<RaftMessage, {
  * Checks that the entries follow `prevIndex` without a gap, and that their terms never decrease and never
  * exceed the leader's term.
  */
-function continuesLog(message: AppendEntries): boolean {
+export function continuesLog(message: AppendEntries): boolean {
   let previous: { readonly term: Term; readonly index: LogIndex } = {
     term: message.prevTerm,
     index: message.prevIndex,

@@ -9,7 +9,7 @@ import type { RaftOutbox } from './events.ts'
 import type { LogIndex, MemberId, ReadId } from './ids.ts'
 import { NO_WRITE } from './ids.ts'
 import type { ReadIndexReply, ReadIndexRequest } from './messages.ts'
-import { sendHeartbeats } from './replication.ts'
+import { announceCommit, sendHeartbeats } from './replication.ts'
 import type { Leader, Raft, ReadRequest } from './state.ts'
 import { afterAllWrites, reachedByQuorum } from './state.ts'
 
@@ -91,7 +91,21 @@ function answerConfirmed(raft: Raft, leader: Leader, out: RaftOutbox): void {
 function answer(raft: Raft, request: ReadRequest, index: LogIndex, out: RaftOutbox): void {
   if (request.type === 'local') return out.readReady(request.id, index)
   const { incarnation, batch } = request
+  announceCommit(raft, request.from, index, out)
   out.send(request.from, { type: 'read-index-reply', term: raft.term, incarnation, batch, index }, NO_WRITE)
+}
+
+/**
+ * Answers a follower's request without a round of heartbeats (thesis §6.4.1). The caller must hold the
+ * leader's lease, and must have committed an entry of its own term.
+ */
+export function answerUnderLease(
+  raft: Raft,
+  from: MemberId,
+  { incarnation, batch }: ReadIndexRequest,
+  out: RaftOutbox,
+): void {
+  answer(raft, { type: 'forwarded', from, incarnation, batch }, raft.commit, out)
 }
 
 /**
@@ -144,7 +158,8 @@ export function forwardReads(raft: Raft, out: RaftOutbox): void {
 
 function sendBatch(raft: Raft, leader: MemberId, out: RaftOutbox): void {
   const { incarnation, batch } = raft.reads
-  out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, afterAllWrites(raft))
+  const after = raft.readsSkipDisk ? NO_WRITE : afterAllWrites(raft)
+  out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, after)
 }
 
 /**

@@ -74,7 +74,17 @@ export function replicateTo(raft: Raft, leader: Leader, to: MemberId, out: RaftO
     sendAppend(raft, leader, to, progress, entries, out)
     progress.next = asLogIndex(progress.next + entries.length)
   }
-  if (progress.sentCommit < raft.commit) sendAppend(raft, leader, to, progress, [], out)
+  if (raft.hasEagerFollowers && progress.sentCommit < raft.commit)
+    sendAppend(raft, leader, to, progress, [], out)
+}
+
+/** Sends a follower the commit index, unless it was sent one of at least `index`. */
+// Rule: read-waits-for-heartbeat
+export function announceCommit(raft: Raft, to: MemberId, index: LogIndex, out: RaftOutbox): void {
+  if (raft.role.type !== 'leader') return
+  const progress = raft.role.progress.get(to)
+  if (progress?.mode.type === 'pipelining' && progress.sentCommit < index)
+    sendAppend(raft, raft.role, to, progress, [], out)
 }
 
 /** Returns the size limit of the next batch, or `null` if nothing is left to send or the pipeline is full. */
@@ -216,7 +226,7 @@ export function advanceCommit(raft: Raft, leader: Leader, out: RaftOutbox): void
   // Rule: commits-older-terms
   if (raft.log.termAt(reached) !== raft.term) return
   commitUpTo(raft, reached, out)
-  replicateToAll(raft, leader, out) // send the new commit index at once: the followers' clients wait for it
+  if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // their clients wait for the commit index
 }
 
 function beginSnapshot(raft: Raft, to: MemberId, progress: Progress, out: RaftOutbox): void {

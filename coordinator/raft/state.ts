@@ -14,7 +14,11 @@ import { WriteLedger } from './write-ledger.ts'
 /** One member of the ensemble. Only `step` changes it. */
 export interface Raft {
   readonly self: MemberId
-  readonly limits: RaftLimits
+  limits: RaftLimits
+  /** Whether the leader sends each new commit index at once (see `RaftOptions`). */
+  readonly hasEagerFollowers: boolean
+  /** Whether a follower asks for a read index without waiting for its disk (see `RaftOptions`). */
+  readonly readsSkipDisk: boolean
   readonly rng: Rng
   /** The voters of the newest configuration in the log, sorted. */
   voters: readonly MemberId[]
@@ -150,6 +154,17 @@ interface RaftOptions {
   readonly snapshot: SnapshotMeta
   readonly rng: Rng
   readonly limits: RaftLimits
+  /**
+   * Whether the leader sends each new commit index at once. Followers need that if they answer writes or fire
+   * watches, as coordinators do. Otherwise the index travels with the next entries, heartbeat or answer to a
+   * read. Default: true.
+   */
+  readonly hasEagerFollowers?: boolean | undefined
+  /**
+   * Whether a follower asks for a read index without waiting for its disk. That is safe, because the request
+   * promises nothing, and names only the term of the leader that gets it. Default: false.
+   */
+  readonly readsSkipDisk?: boolean | undefined
 }
 
 /** The persistent term and vote of a member that has never run. */
@@ -174,6 +189,8 @@ export function createRaft(options: RaftOptions): Raft {
   return {
     self,
     limits,
+    hasEagerFollowers: options.hasEagerFollowers ?? true,
+    readsSkipDisk: options.readsSkipDisk ?? false,
     rng,
     voters: votersIn(newestOf(memberships)),
     memberships,

@@ -1,107 +1,129 @@
 /**
- * Lets the leader answer reads without a round of messages (Raft thesis §6.4.1). A member does not vote for a
- * while after it has received a message from the leader. So for that time after a quorum has received the
+ * Lets the leader answer reads without a round of messages (Raft thesis §6.4.1). A follower promises not to
+ * vote for a while after each message from the leader. So for that time after a quorum has received the
  * leader's heartbeat, no other leader can commit anything.
  *
- * Departs: the Raft core forgets its leader when the term changes, for example after a late message from a
- * candidate, and a restart forgets everything. So members refuse votes by the clock alone, whatever the term,
- * and also for the same time after each start.
+ * Departs: the length of the promise is not the follower's election timeout. The leader states it in each
+ * message, as a chain's member states its lease. So members need not agree on the timeout while an operator
+ * changes it, and a leader without readers delays no election. Members keep the promise by the clock alone,
+ * whatever the term, because the Raft core forgets its leader when the term changes.
  */
-import type { MemberId } from '../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../coordinator/raft/messages.ts'
 import { type Raft, reachedByQuorum } from '../../coordinator/raft/state.ts'
 import type { Millis } from '../../protocol/ids.ts'
 import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
-import { DRIFT_BOUND, ELECTION_MIN_MS } from './limits.ts'
+import { DRIFT_BOUND, PROMISE_MS_MAX } from './limits.ts'
 
-/**
- * Computes the leader's lease from the start time of the newest heartbeat round that a quorum has confirmed.
- */
+/** A round of heartbeats: when it began, and the promise that all its messages ask for. */
+interface Round {
+  readonly round: number
+  readonly atMs: number
+  readonly promiseMs: number
+}
+
+/** Computes the leader's lease from the rounds of heartbeats that a quorum has answered. */
 export class LeaderLease {
-  /**
-   * When each round of heartbeats of the current term began, oldest first. Once a majority has answered a
-   * round, the earlier rounds are dropped.
-   */
-  #rounds: { readonly round: number; readonly atMs: number }[] = []
+  /** The rounds of the current term that no majority has answered yet, oldest first. */
+  #open: Round[] = []
+  #newest: Round | null = null
   #term = -1
-  #confirmed = 0
-  /** When the last suspension of the machine was noticed. Rounds that began until then give no lease. */
-  wokeAtMs = Number.NEGATIVE_INFINITY
+  #endsAtMs = 0
+  #wokeAtMs = Number.NEGATIVE_INFINITY
+  /** When the newest round began that a majority has answered, or null if there is none. */
+  confirmedAtMs: number | null = null
+  /** How long a majority needed to answer that round. */
+  roundTripMs = 0
 
-  /** Called after each step of the core. `nowMs` was read before any message of that step was sent. */
-  observe(raft: Raft, nowMs: Millis): void {
-    const { role, term } = raft
-    if (role.type !== 'leader') return
+  /** The time on this process's clock until which no other leader can have committed anything. */
+  get endsAtMs(): number {
+    return this.#endsAtMs
+  }
+
+  /**
+   * Notes that a message of a round leaves.
+   *
+   * @param nowMs - a time before the message is sent.
+   * @param wantedMs - the promise to ask for, if this is the round's first message.
+   * @returns the promise that the message must ask for.
+   */
+  onSend({ term, round }: { term: number; round: number }, nowMs: Millis, wantedMs: number): number {
     if (term !== this.#term) {
+      this.resign()
       this.#term = term
-      this.#rounds = []
-      this.#confirmed = 0
     }
-    if ((this.#rounds.at(-1)?.round ?? 0) < role.round) this.#rounds.push({ round: role.round, atMs: nowMs })
+    if (this.#newest === null || this.#newest.round < round) {
+      this.#newest = { round, atMs: nowMs, promiseMs: wantedMs }
+      this.#open.push(this.#newest)
+    }
+    return this.#newest.promiseMs
+  }
+
+  /** Extends the lease if a majority has answered a newer round. */
+  observe(raft: Raft, nowMs: Millis): void {
+    const { role } = raft
+    if (role.type !== 'leader') return
+    // A leader without followers sends nothing, and nobody can replace it.
+    if (raft.voters.length === 1) {
+      this.confirmedAtMs = nowMs
+      this.#endsAtMs = Number.MAX_SAFE_INTEGER
+    }
+    if (this.#open.length === 0) return
     const confirmed = reachedByQuorum(raft, (voter) =>
       voter === raft.self ? role.round : (role.progress.get(voter)?.round ?? 0),
     )
-    if (confirmed <= this.#confirmed) return
-    this.#confirmed = confirmed
-    let known = 0
-    while ((this.#rounds[known + 1]?.round ?? Number.POSITIVE_INFINITY) <= confirmed) known++
-    if (known > 0) this.#rounds = this.#rounds.slice(known)
+    const answered = this.#open.find(({ round }) => round === confirmed)
+    if (answered === undefined) return
+    this.#open = this.#open.filter(({ round }) => round > confirmed)
+    this.confirmedAtMs = answered.atMs
+    this.roundTripMs = nowMs - answered.atMs
+    if (answered.atMs <= this.#wokeAtMs) return
+    // A member of the majority may have missed this round, and answered a later one with a shorter promise.
+    const endsAtMs = this.#open.reduce((least, round) => Math.min(least, endOf(round)), endOf(answered))
+    this.#endsAtMs = Math.max(this.#endsAtMs, endsAtMs)
   }
 
-  /**
-   * Returns the start time of the newest round of heartbeats that a majority has answered, or null if there
-   * is none.
-   */
-  confirmedAtMs(raft: Raft): number | null {
-    const [oldest] = this.#rounds
-    if (raft.role.type !== 'leader' || raft.term !== this.#term || oldest === undefined) return null
-    return oldest.round <= this.#confirmed ? oldest.atMs : null
+  /** Ends the lease, because the machine was suspended. Rounds that began until `atMs` give no new one. */
+  onWoke(atMs: Millis): void {
+    this.#wokeAtMs = atMs
+    this.#endsAtMs = 0
   }
 
-  /** Time on this process's clock until which no other leader can have committed anything. */
-  endsAtMs(raft: Raft): number {
-    const confirmedAtMs = this.confirmedAtMs(raft)
-    if (confirmedAtMs === null || confirmedAtMs <= this.wokeAtMs) return 0
-    return confirmedAtMs + ELECTION_MIN_MS * (1 - DRIFT_BOUND) - UNNOTICED_SLEEP_MS
+  resign(): void {
+    this.#open = []
+    this.#newest = null
+    this.#endsAtMs = 0
+    this.confirmedAtMs = null
   }
 }
 
+const endOf = ({ atMs, promiseMs }: Round): number =>
+  atMs + promiseMs * (1 - DRIFT_BOUND) - UNNOTICED_SLEEP_MS
+
 /** Keeps a member from voting while a leader may still have a lease. */
 export class Loyalty {
-  /** Time of the leader's last message, or of this process's start. */
-  #heardAtMs: number
-  #leaderHeard = false
+  #untilMs = 0
 
-  /**
-   * A new process refuses to vote at first, as if a leader's message had just arrived. It may really have
-   * received one just before it restarted.
-   */
-  constructor(nowMs: Millis) {
-    this.#heardAtMs = nowMs
+  /** Renews the longest possible promise, which the process may have given just before it restarted. */
+  // Rule: restart-ends-promise
+  onStart(nowMs: Millis): void {
+    this.promise(nowMs, PROMISE_MS_MAX)
   }
 
-  /** When this process last received a message from the leader, or null if it never has. */
-  get leaderHeardAtMs(): number | null {
-    return this.#leaderHeard ? this.#heardAtMs : null
+  promise(nowMs: Millis, forMs: number): void {
+    this.#untilMs = Math.max(this.#untilMs, nowMs + forMs)
   }
 
-  /**
-   * Called after the Raft core has handled a message. If it came from the current leader, the period in which
-   * this member refuses to vote starts again.
-   */
-  took(raft: Raft, from: MemberId, message: RaftMessage, nowMs: Millis): void {
-    const leads = message.type === 'append-entries' || message.type === 'snapshot-chunk'
-    if (!leads || raft.leader !== from || raft.term !== message.term) return
-    this.#heardAtMs = nowMs
-    this.#leaderHeard = true
+  holds(nowMs: Millis): boolean {
+    return nowMs < this.#untilMs
   }
 
   /**
-   * Whether a message must be ignored for now, because it requests a vote while the leader may still have a
-   * lease.
+   * Whether a message must be ignored for now, because it could lead to a vote. That includes the answer to
+   * our own pre-vote, after which we would vote for ourselves.
    */
-  forbids(message: RaftMessage, nowMs: Millis): boolean {
-    const asks = message.type === 'vote-request' || message.type === 'pre-vote-request'
-    return asks && nowMs - this.#heardAtMs < ELECTION_MIN_MS
+  // Rule: votes-under-promise
+  forbids({ type }: RaftMessage, nowMs: Millis): boolean {
+    const isOfElection = type === 'vote-request' || type === 'pre-vote-request' || type === 'pre-vote-reply'
+    return isOfElection && this.holds(nowMs)
   }
 }

@@ -1,5 +1,4 @@
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../coordinator/raft/limits.ts'
-import { QUORUM_TICK_MS } from '../../protocol/replication.ts'
 
 /**
  * Clock rates of two machines are assumed to differ by less than this, as for the chain's leases
@@ -9,15 +8,12 @@ export const DRIFT_BOUND = 0.1
 
 const MiB = 1024 * 1024
 
-/**
- * A follower's election timeout is 1.5 to 2.5 s. A quorum uses no other evidence of a death, so it notices
- * one later than a chain does. The heartbeat interval is the same as the chain's: 100 ms.
- */
+/** The length of a tick of the Raft core. The server's timer usually passes several at once. */
+export const RAFT_TICK_MS = 25
+
+/** The timeouts and the heartbeat are not here, because `Timing` sets them. */
 export const QUORUM_RAFT_LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,
-  electionTicksMin: 60,
-  electionTicksMax: 100,
-  heartbeatTicks: 4,
   // A transaction may contain 8 MiB of values, and a thousand keys of 4 KiB.
   commandBytesMax: 16 * MiB,
   uncommittedEntriesMax: 65_536,
@@ -27,12 +23,32 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   readTicksMax: 80,
 }
 
-/**
- * How long a member refuses to vote after a message from the leader. It equals the shortest real duration of
- * an election timeout. That duration is one tick less than `electionTicksMin`, because the first tick may
- * come right after the message.
- */
-export const ELECTION_MIN_MS = (QUORUM_RAFT_LIMITS.electionTicksMin - 1) * QUORUM_TICK_MS
+export const TIMING_LIMITS = {
+  /** A shorter time of silence counts as this one, which is four ticks. */
+  silenceMsMin: 100,
+  /** An election timeout is drawn between the time of silence and this multiple of it (Raft §5.2). */
+  electionSpread: 1.5,
+  firstElectionMsMax: 500,
+  /** The heartbeat is that of a chain, unless the time of silence is too short for it. */
+  heartbeatMsMax: 100,
+  heartbeatsPerTimeout: 5,
+  timerSlackMs: 5,
+  /** A leader stops asking for promises after this long without reads, and is idle without writes, too. */
+  idleAfterMs: 2_000,
+  /** The least election timeout under an idle leader, in usual heartbeats. It then sends every fourth. */
+  idleHeartbeats: 15,
+  /** The least election timeout while bulk data is on its way. */
+  saturatedMs: 5_000,
+  /** Bulk data is this much that the leader has not committed, or that a follower receives in a tick. */
+  bulkBytes: 128 * 1024,
+  bulkBytesPerTick: 2 * 1024,
+  /** The usual promise, and the round trips that it lasts at least. Both are those of a chain's lease. */
+  promiseMs: 250,
+  promiseRoundTrips: 4,
+} as const
+
+/** The longest promise not to vote. A member that starts keeps one of this length. */
+export const PROMISE_MS_MAX = 1_000
 /**
  * A read that the leader has not confirmed within this time is refused, and the client asks another member.
  */

@@ -12,7 +12,8 @@ import { RaftHost, type RaftUser } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { RejectReason, Rng } from '../../coordinator/raft/events.ts'
 import { asMemberId, asProposalId, type MemberId, type ProposalId } from '../../coordinator/raft/ids.ts'
-import type { RaftMessage } from '../../coordinator/raft/messages.ts'
+import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../coordinator/raft/messages.ts'
+import { answerUnderLease } from '../../coordinator/raft/read-index.ts'
 import { retainEntries } from '../../coordinator/raft/snapshot.ts'
 import type { Raft } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -27,8 +28,7 @@ import {
   type RequestId,
   type SessionId,
 } from '../../protocol/ids.ts'
-import { unreachable } from '../../protocol/invariants.ts'
-import { QUORUM_TICK_MS } from '../../protocol/replication.ts'
+import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { ReplicaStatus } from '../../protocol/status.ts'
 import type { HostEvent, HostOptions, ReplicaHost } from '../../server/hosting/replica-host.ts'
@@ -38,13 +38,14 @@ import { CommittedWork } from './committed-work.ts'
 import { epochOf, ledBy } from './group-config.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { LeaderLease, Loyalty } from './leader-lease.ts'
-import { QUORUM_RAFT_LIMITS } from './limits.ts'
+import { PROMISE_MS_MAX, QUORUM_RAFT_LIMITS, TIMING_LIMITS } from './limits.ts'
+import { Pacemaker } from './pacemaker.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { QuorumReads } from './reads.ts'
 import { atLeast, type Recovered, recover } from './recover.ts'
 import { applied } from './state-machine.ts'
 import { replaceStore, StoreSnapshots } from './store-snapshot.ts'
-import { RAFT_MESSAGES } from './wire.ts'
+import { QUORUM_MESSAGES, type QuorumMessage } from './wire.ts'
 
 interface QuorumOptions extends HostOptions {
   /** Whether strong reads at the leader use a lease, instead of a round of messages. */
@@ -52,15 +53,9 @@ interface QuorumOptions extends HostOptions {
   readonly rng: Rng
 }
 
-/**
- * After a pause of the process, Raft gets at most this many of the timer ticks that it has missed. The rest
- * are dropped, so that the messages which arrived meanwhile are handled before a timeout fires.
- */
-const TICKS_AT_ONCE_MAX = 4
-
 type WriteEvent = Extract<HostEvent, { type: 'write' }>
 
-export class QuorumHost extends BaseHost<RaftMessage> {
+export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
   readonly committed = new CommittedWork(this.server.scheduler)
@@ -72,7 +67,8 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   readonly #reads: QuorumReads
   readonly #housekeeping = new Housekeeping()
   readonly #snapshots: StoreSnapshots
-  #loyalty: Loyalty | null = null
+  readonly #loyalty = new Loyalty()
+  #pacemaker: Pacemaker | null = null
   #recovered: Recovered | null = null
   #group: ChainConfig | null = null
   #config: ChainConfig | null = null
@@ -80,7 +76,9 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   #failed = false
   #nowMs = asMillis(0)
   wallMs = asMillis(0)
-  #ticks = 0
+  /** When this member last had a read that needs the leader, and when it last had a command to propose. */
+  #readAtMs = Number.NEGATIVE_INFINITY
+  #proposedAtMs = Number.NEGATIVE_INFINITY
   #proposals: { readonly id: ProposalId; readonly command: Uint8Array }[] = []
   #proposalCount = 0
   /**
@@ -93,7 +91,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   #writes = 0
 
   constructor(options: QuorumOptions) {
-    super(options, RAFT_MESSAGES)
+    super(options, QUORUM_MESSAGES)
     this.#self = asMemberId(options.self)
     this.#rng = options.rng
     this.#withLease = options.lease
@@ -143,7 +141,31 @@ export class QuorumHost extends BaseHost<RaftMessage> {
 
   /** Until when strong reads may be answered at once; 0 without leases. */
   get leaseUntilMs(): number {
-    return this.#withLease && this.raft !== null ? this.#lease.endsAtMs(this.raft) : 0
+    return this.#withLease && this.raft?.role.type === 'leader' ? this.#lease.endsAtMs : 0
+  }
+
+  /** Whether this member is the leader, has its lease, and knows what earlier leaders committed (Raft §8). */
+  get leadsUnderLease(): boolean {
+    const { raft } = this
+    if (raft?.role.type !== 'leader' || raft.commit < raft.role.noopIndex) return false
+    // Rule: leads-after-lease
+    return this.#nowMs < this.leaseUntilMs
+  }
+
+  get isIdle(): boolean {
+    const { raft } = this
+    if (raft === null) return true
+    if (this.#isRecent(this.#readAtMs) || this.#reads.waiting > 0) return false
+    if (raft.role.type !== 'leader') return this.#pacemaker?.followsIdleLeader(this.#nowMs) === true
+    return raft.commit === raft.log.last && !this.#isRecent(this.#proposedAtMs)
+  }
+
+  #isRecent(atMs: number): boolean {
+    return this.#nowMs - atMs < TIMING_LIMITS.idleAfterMs
+  }
+
+  get tickMsMax(): number | undefined {
+    return this.#failed ? undefined : this.#pacemaker?.tickMs(this.#nowMs)
   }
 
   /** When the leader was last known to be in office, or null if unknown. Bounded-age reads use it. */
@@ -151,8 +173,8 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     const { raft } = this
     if (raft === null) return null
     return raft.role.type === 'leader'
-      ? this.#lease.confirmedAtMs(raft)
-      : (this.#loyalty?.leaderHeardAtMs ?? null)
+      ? this.#lease.confirmedAtMs
+      : (this.#pacemaker?.leaderHeardAtMs ?? null)
   }
 
   get status(): ReplicaStatus {
@@ -160,7 +182,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     const last = asSeq(raft?.log.last ?? 0)
     const durable = asSeq(raft?.writes.durableLast ?? 0)
     const commit = store.meta.applied.seq
-    const leaseMs = Math.max(0, Math.round(this.leaseUntilMs - this.#nowMs))
+    const leaseMs = Math.max(0, Math.round(Math.min(this.leaseUntilMs - this.#nowMs, PROMISE_MS_MAX)))
     return {
       chain: this.chain,
       role: raft?.role.type ?? 'none',
@@ -196,13 +218,14 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     const { storage, stored } = this.#recovered
     const { retainedBytesMax } = this.limits
     this.#group = config
-    this.#loyalty = new Loyalty(this.#nowMs)
-    this.#ticks = this.#ticksDue
+    if (this.#withLease && config.members.length > 1) this.#loyalty.onStart(this.#nowMs)
     this.#raftHost = new RaftHost({
       self: this.#self,
       voters: config.members.map(({ server }) => asMemberId(server)),
       membership: null,
       limits: { ...QUORUM_RAFT_LIMITS, retainedBytesMax },
+      hasEagerFollowers: false,
+      readsSkipDisk: true,
       hardState: atLeast(stored.hardState, this.#snapshots.newest),
       entries: stored.entries,
       storage,
@@ -210,9 +233,10 @@ export class QuorumHost extends BaseHost<RaftMessage> {
       rng: this.#rng,
       user: this.#user,
     })
+    this.#pacemaker = new Pacemaker(this.server, this.#raftHost, this.#nowMs)
   }
 
-  protected run(event: ProtocolEvent<RaftMessage>): void {
+  protected run(event: ProtocolEvent<QuorumMessage>): void {
     switch (event.type) {
       case 'clock':
         this.#nowMs = event.nowMs
@@ -225,6 +249,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
       case 'write':
         return this.#onWrite(event)
       case 'read':
+        if (event.options.consistency.type === 'strong') this.#readAtMs = this.#nowMs
         return this.#reads.onRead(event)
       case 'durable':
         if (this.#log.hasForgotten(event.position.seq)) this.flushStore()
@@ -239,11 +264,12 @@ export class QuorumHost extends BaseHost<RaftMessage> {
         return this.#onStorageFailed(event.reason)
       case 'flush':
         return this.#onFlush()
+      case 'peer-down':
+        return this.#stepped(() => this.#pacemaker?.checkLeader())
       case 'lease':
       case 'session-lost':
       case 'incarnation':
-      case 'peer-down':
-        return // Raft detects failures by itself
+        return // Raft needs no coordinator
       case 'returned':
       case 'changes':
         return // the Raft protocols support neither client caches nor the changefeed
@@ -261,28 +287,26 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   }
 
   onWoke(atMs: Millis): void {
-    this.#lease.wokeAtMs = atMs
+    this.#lease.onWoke(atMs)
   }
 
   #stepped(run: (raftHost: RaftHost) => void): void {
     const raftHost = this.#raftHost
     if (raftHost === null || this.#failed) return
+    const { raft } = raftHost
+    const { term, votedFor } = raft
     run(raftHost)
-    this.#lease.observe(raftHost.raft, this.#nowMs)
-  }
-
-  /**
-   * The number of ticks that should have happened by now. It comes from the clock, because timers may be
-   * early or late.
-   */
-  get #ticksDue(): number {
-    return Math.floor(this.#nowMs / QUORUM_TICK_MS)
+    if (raft.votedFor !== null && (raft.votedFor !== votedFor || raft.term !== term))
+      invariant(
+        'PromiseKept',
+        !this.#loyalty.holds(this.#nowMs),
+        () => `${this.#self} votes in term ${raft.term}`,
+      )
+    this.#lease.observe(raft, this.#nowMs)
   }
 
   #onTick(): void {
-    const due = Math.min(this.#ticksDue - this.#ticks, TICKS_AT_ONCE_MAX)
-    this.#ticks = this.#ticksDue
-    for (let i = 0; i < due; i++) this.#stepped((host) => host.step({ type: 'tick' }))
+    this.#stepped(() => this.#pacemaker?.onTick(this.#nowMs))
     this.#reads.retry()
     const { raft } = this
     if (raft?.role.type !== 'leader') return
@@ -293,21 +317,31 @@ export class QuorumHost extends BaseHost<RaftMessage> {
       this.#propose(command, null)
   }
 
-  #onMessage(from: MemberId, message: RaftMessage): void {
-    if (this.#raftHost?.raft.voters.includes(from) !== true || !this.mayHeed(message)) return
+  #onMessage(from: MemberId, { message, promiseMs, isIdle }: QuorumMessage): void {
+    const nowMs = this.#nowMs
     this.#stepped((host) => {
+      const { raft } = host
+      if (!raft.voters.includes(from) || this.#loyalty.forbids(message, nowMs)) return
+      // The election timeout begins again at this message, so earlier ticks must not come after it.
+      if (raft.role.type !== 'leader') this.#pacemaker?.catchUp(nowMs)
+      if (message.type === 'read-index-request') {
+        this.#readAtMs = nowMs
+        if (message.term <= raft.term && this.leadsUnderLease)
+          return answerUnderLease(raft, from, message, host)
+      }
       host.step({ type: 'message', from, message })
-      this.#loyalty?.took(host.raft, from, message, this.#nowMs)
+      if (!isOfLeader(message) || raft.leader !== from || raft.term !== message.term) return
+      this.#loyalty.promise(nowMs, promiseMs)
+      this.#pacemaker?.onLeaderHeard(nowMs, isIdle)
     })
   }
 
-  /**
-   * Whether a message may be passed to the Raft core. With leader leases, vote requests are ignored for a
-   * while after each message from the leader. Otherwise a new leader could be elected while the old one still
-   * has its lease.
-   */
-  protected mayHeed(message: RaftMessage): boolean {
-    return !this.#withLease || this.#loyalty?.forbids(message, this.#nowMs) === false
+  #send(to: MemberId, message: RaftMessage): void {
+    if (!isOfLeader(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
+    const hasReaders = this.#withLease && this.#isRecent(this.#readAtMs)
+    const wantedMs = hasReaders ? (this.#pacemaker?.timing.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
+    const promiseMs = this.#lease.onSend(message, this.#nowMs, wantedMs)
+    this.send(asServerId(to), { message, promiseMs, isIdle: this.isIdle })
   }
 
   #onFlush(): void {
@@ -356,6 +390,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   #propose(command: QuorumCommand, asker: RequestId | null): void {
     const id = asProposalId(++this.#proposalCount)
     this.#askers.set(id, asker)
+    this.#proposedAtMs = this.#nowMs
     this.#proposals.push({ id, command: encodeCommand(command) })
   }
 
@@ -433,7 +468,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   // Effects that the Raft core requests.
 
   readonly #user: RaftUser = {
-    send: (to, message) => this.send(asServerId(to), message),
+    send: (to, message) => this.#send(to, message),
     commit: (entries) => this.#onCommit(entries),
     proposed: (id, { index }) => {
       const asker = this.#askers.get(id) ?? null
@@ -459,6 +494,7 @@ export class QuorumHost extends BaseHost<RaftMessage> {
   #onRole(role: string, term: number, leader: MemberId | null): void {
     this.note(`${role} of term ${term}${leader === null ? '' : `, led by ${leader}`}`)
     if (role !== 'leader') {
+      this.#lease.resign()
       this.#abandonWrites('leads no more')
       this.#housekeeping.forget()
       this.#snapshots.drop()
@@ -466,3 +502,6 @@ export class QuorumHost extends BaseHost<RaftMessage> {
     if (leader !== null && this.#group !== null) this.#config = ledBy(this.#group, leader, epochOf(term))
   }
 }
+
+const isOfLeader = (message: RaftMessage): message is AppendEntries | SnapshotChunk =>
+  message.type === 'append-entries' || message.type === 'snapshot-chunk'

@@ -1,25 +1,36 @@
 /** Stores Raft's records in the data server's log. Each is an `encoded` record, numbered from 1. */
 
 import type { LogRecord } from '../../chain/events.ts'
-import { decodeRecord, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import { decodeRecord, encodeRecordPayload, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import type { RecordLog } from '../../coordinator/process/raft-storage.ts'
+import { entryBytes, type LogEntry } from '../../coordinator/raft/entry.ts'
+import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { encodedRecord } from '../base-host.ts'
 import { decodeCommand } from './commands.ts'
+import { decodeEntryBlock, encodeEntryBlock } from './entry-block.ts'
 
 /**
  * The type of a log record that cancels all earlier records, except Raft's term and vote. It is written when
  * the member empties its store. The leader will then send a snapshot.
  */
 const FORGET = 255
+/** The type of a log record with several entries. It is closed once their commands have this many bytes. */
+const ENTRIES = 254
+const RECORD_BYTES = 256 * 1024
 const NO_BYTES = new Uint8Array(0)
 
-/** Whether the payload of a record is an entry with a program (a batch of Redis commands). */
-export function holdsProgram(payload: Uint8Array): boolean {
+/** Whether the payload of a record has an entry with a program (a batch of Redis commands). */
+export const holdsProgram = (payload: Uint8Array): boolean =>
+  entriesIn(payload).some((entry) => {
+    const command = entry.command === null ? null : decodeCommand(entry.command)
+    return command?.type === 'write' && command.command.type === 'call'
+  })
+
+function entriesIn(payload: Uint8Array): readonly LogEntry[] {
+  if (payload[0] === ENTRIES) return decodeEntryBlock(payload.subarray(1))
   const record = decodeRecord(payload[0] ?? 0, payload.subarray(1))
-  if (record?.type !== 'entry' || record.entry.command === null) return false
-  const command = decodeCommand(record.entry.command)
-  return command.type === 'write' && command.command.type === 'call'
+  return record?.type === 'entry' ? [record.entry] : []
 }
 
 export class QuorumLog implements RecordLog {
@@ -46,14 +57,26 @@ export class QuorumLog implements RecordLog {
 
   append(type: number, payload: Uint8Array): number {
     this.#last++
-    const bytes = new Uint8Array(1 + payload.length)
-    bytes[0] = type
-    bytes.set(payload, 1)
-    const record = encodedRecord(this.#last, bytes)
+    const to = beginPayload()
+    to.byte(type)
+    to.copy(payload)
+    const record = encodedRecord(this.#last, to.end())
     const waiting = this.#replacing.at(-1)
     if (waiting === undefined) this.#persist(record)
     else waiting.push(record)
     return this.#last
+  }
+
+  appendEntries(entries: readonly LogEntry[]): void {
+    let from = 0
+    let bytes = 0
+    entries.forEach((entry, i) => {
+      bytes += entryBytes(entry)
+      if (bytes < RECORD_BYTES && i < entries.length - 1) return
+      this.append(ENTRIES, encodeEntryBlock(entries.slice(from, i + 1)))
+      from = i + 1
+      bytes = 0
+    })
   }
 
   /**
@@ -107,9 +130,17 @@ export class QuorumLog implements RecordLog {
     for (const record of records) {
       if (record.type !== 'encoded') continue
       const type = record.payload[0] ?? 0
-      this.#last = record.to.seq
+      const position = record.to.seq
+      this.#last = position
       if (type === FORGET) found = found.filter((one) => one.type === RECORD_TYPES['hard-state'])
-      else found.push({ type, payload: record.payload.subarray(1), position: record.to.seq })
+      else if (type !== ENTRIES) found.push({ type, payload: record.payload.subarray(1), position })
+      else
+        for (const entry of entriesIn(record.payload))
+          found.push({
+            type: RECORD_TYPES.entry,
+            payload: encodeRecordPayload({ type: 'entry', entry }),
+            position,
+          })
     }
     return found
   }

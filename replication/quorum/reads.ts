@@ -30,7 +30,7 @@ interface ReadingHost {
   readonly programRunner: ProgramRunner
   readonly nowMs: Millis
   readonly wallMs: Millis
-  readonly leaseUntilMs: number
+  readonly leadsUnderLease: boolean
   readonly heardAtMs: number | null
   reply(request: RequestId, result: ReadResult | Failure): void
   isWanted(request: RequestId): boolean
@@ -104,11 +104,9 @@ export class QuorumReads {
    * (Raft §8).
    */
   #leads(): boolean {
-    const { raft, nowMs, leaseUntilMs } = this.#quorumHost
     // Do not answer while committed entries still wait to be applied here. A follower may already have
     // applied one of them, and returned its value to a client.
-    if (this.#quorumHost.committed.count > 0) return false
-    return raft?.role.type === 'leader' && nowMs < leaseUntilMs && raft.commit >= raft.role.noopIndex
+    return this.#quorumHost.committed.count === 0 && this.#quorumHost.leadsUnderLease
   }
 
   /**

@@ -1,31 +1,112 @@
 /**
- * Encodes Raft's messages. The core represents a message as an array of numbers, booleans, nulls, bytes and
- * arrays. Each value is encoded as a tag byte and then its content.
+ * Encodes Raft's messages. The two that every write causes have fixed fields. The core represents each other
+ * one as an array of numbers, booleans, nulls, bytes and arrays, whose values are encoded with a tag byte.
  */
 
-import { fromWire, type RaftMessage, toWire } from '../../coordinator/raft/messages.ts'
+import { asLogIndex, asTerm } from '../../coordinator/raft/ids.ts'
+import {
+  type AppendEntries,
+  type AppendReply,
+  continuesLog,
+  fromWire,
+  type RaftMessage,
+  toWire,
+} from '../../coordinator/raft/messages.ts'
 import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
 import { CodecError, FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
 import { encodedMessages } from '../base-host.ts'
+import { decodeEntryBlock, encodeEntryBlock } from './entry-block.ts'
 
+/** A message of Raft, with what a leader adds to its entries, heartbeats and snapshots. */
+export interface QuorumMessage {
+  readonly message: RaftMessage
+  /** The follower must not vote for this many milliseconds, because the leader's lease rests on that. */
+  readonly promiseMs: number
+  /** Whether the leader is idle, so that its next heartbeats may be four times rarer. */
+  readonly isIdle: boolean
+}
+
+const KIND = { other: 0, append: 1, matched: 2 } as const
 const TAG = { null: 0, false: 1, true: 2, count: 3, bytes: 4, list: 5 } as const
 
-export const RAFT_MESSAGES = encodedMessages(encodeRaftMessage, decodeRaftMessage)
+export const QUORUM_MESSAGES = encodedMessages(encodeQuorumMessage, decodeQuorumMessage)
 
-export function encodeRaftMessage(message: RaftMessage): Uint8Array {
+export function encodeQuorumMessage({ message, promiseMs, isIdle }: QuorumMessage): Uint8Array {
   const to = beginPayload()
-  writeValue(to, toWire(message))
+  to.count(promiseMs)
+  to.flag(isIdle)
+  if (message.type === 'append-entries') {
+    to.byte(KIND.append)
+    to.count(message.term)
+    to.count(message.round)
+    to.count(message.prevIndex)
+    to.count(message.prevTerm)
+    to.count(message.commit)
+    to.bytes(encodeEntryBlock(message.entries))
+  } else if (message.type === 'append-reply' && message.outcome.type === 'matched') {
+    to.byte(KIND.matched)
+    to.count(message.term)
+    to.count(message.round)
+    to.count(message.outcome.index)
+  } else {
+    to.byte(KIND.other)
+    writeValue(to, toWire(message))
+  }
   return to.end()
 }
 
-/** @throws {CodecError} the bytes do not come from `encodeRaftMessage`. */
-export function decodeRaftMessage(payload: Uint8Array): RaftMessage {
+/** @throws {CodecError} the bytes do not come from `encodeQuorumMessage`. */
+export function decodeQuorumMessage(payload: Uint8Array): QuorumMessage {
   const reader = new FieldReader(payload)
-  const message = fromWire(readValue(reader))
+  const promiseMs = reader.count()
+  const isIdle = reader.flag()
+  const message = readMessage(reader)
   reader.end()
   if (message === null) throw new CodecError('not a message of Raft')
-  return message
+  return { message, promiseMs, isIdle }
 }
+
+function readMessage(reader: FieldReader): RaftMessage | null {
+  const kind = reader.byte()
+  switch (kind) {
+    case KIND.append:
+      return readAppend(reader)
+    case KIND.matched:
+      return readMatched(reader)
+    case KIND.other:
+      return fromWire(readValue(reader))
+    default:
+      return unknownKind('message', kind)
+  }
+}
+
+function readAppend(reader: FieldReader): AppendEntries | null {
+  const message: AppendEntries = {
+    type: 'append-entries',
+    term: asTerm(reader.count()),
+    round: reader.count(),
+    prevIndex: asLogIndex(reader.count()),
+    prevTerm: asTerm(reader.count()),
+    commit: asLogIndex(reader.count()),
+    entries: decodeEntryBlock(sharedBytes(reader)),
+  }
+  return continuesLog(message) ? message : null
+}
+
+/** Reads bytes without copying them. The payload was copied out of the socket's buffer before. */
+function sharedBytes(reader: FieldReader): Uint8Array {
+  const length = reader.count()
+  const { at } = reader
+  reader.skip(length)
+  return reader.since(at)
+}
+
+const readMatched = (reader: FieldReader): AppendReply => ({
+  type: 'append-reply',
+  term: asTerm(reader.count()),
+  round: reader.count(),
+  outcome: { type: 'matched', index: asLogIndex(reader.count()) },
+})
 
 function writeValue(to: FieldWriter, value: unknown): void {
   if (typeof value === 'number') {

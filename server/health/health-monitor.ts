@@ -229,6 +229,11 @@ export class HealthMonitor {
     if (isRefused) this.#publish()
   }
 
+  /** Whether a server refuses connections, which shows that its process has ended. */
+  refuses(server: ServerId): boolean {
+    return this.#links.get(server)?.sensor.refuses === true
+  }
+
   #isSaturated(server: ServerId): boolean {
     return (this.#server.outgoing.carrier.waitingBytes?.(server) ?? 0) > LIMITS.saturatedBytes
   }

@@ -69,6 +69,11 @@ export class LinkSensor {
     return this.#state === 'silent'
   }
 
+  /** Whether nobody listens at the other server's address. */
+  get refuses(): boolean {
+    return this.#state === 'refuses'
+  }
+
   /** @returns whether the caller must send a probe now. */
   onTick(tick: LinkTick): boolean {
     const before = this.#state

@@ -128,6 +128,8 @@ export interface ReplicaHost {
    * The replica may keep entries that it knows to be needed.
    */
   retain?(bytesMax: number): void
+  /** The longest interval of `tick` events that the replica can work with now, unless it is idle. */
+  readonly tickMsMax?: number | undefined
   /** Whether nothing has changed since the last tick, so that the next tick may be delayed. */
   readonly isIdle?: boolean
   /** How many keys clients may read from their caches on behalf of this replica. */

@@ -46,6 +46,22 @@ export const RAFT_RULES = {
     rule: 'a leader confirms that it still leads before it answers a sync (Raft §8)',
     mutant: { change: 'remove', noticed: { seed: 19 } },
   },
+  'votes-under-promise': {
+    rule: 'a follower keeps its promise not to vote, even if the leader seems dead (Raft thesis §6.4.1)',
+    mutant: { change: () => false, noticed: { story: 'wrong evidence of the leader’s death' } },
+  },
+  'restart-ends-promise': {
+    rule: 'a member that starts keeps the longest promise not to vote',
+    mutant: { change: 'remove', noticed: { story: 'a voter that restarts' } },
+  },
+  'leads-after-lease': {
+    rule: 'a leader gives its commit index without a round only under its lease (Raft thesis §6.4.1)',
+    mutant: { change: () => true, noticed: { story: 'a follower reads' } },
+  },
+  'read-waits-for-heartbeat': {
+    rule: 'a follower that reads is sent the commit index at once',
+    mutant: { change: 'remove', noticed: { story: 'a follower reads' } },
+  },
 } as const satisfies Readonly<Record<string, BrokenRule>>
 
 function forgettingItsVote(raft: Raft, message: RaftMessage): RaftMessage {

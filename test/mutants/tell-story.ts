@@ -1,13 +1,18 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
 import { PRIMARY_BACKUP_STORIES } from '../primary-backup/stories.ts'
+import { QUORUM_STORIES } from '../quorum/lease-stories.ts'
 import { LEASE_STORIES } from '../simulator/control/lease-stories.ts'
 import { CARRIER_STORIES } from '../simulator/failures/carrier-stories.ts'
 
 const title = process.argv[2] ?? ''
-const stories = [LEASE_STORIES, CARRIER_STORIES, SESSION_STORIES, PRIMARY_BACKUP_STORIES].flatMap((some) =>
-  Object.entries(some),
-)
+const stories = [
+  LEASE_STORIES,
+  CARRIER_STORIES,
+  SESSION_STORIES,
+  PRIMARY_BACKUP_STORIES,
+  QUORUM_STORIES,
+].flatMap((some) => Object.entries(some))
 const story = stories.find(([one]) => one.startsWith(title))?.[1]
 if (story === undefined) throw new Error(`no story begins with "${title}"`)
 const failure = await story().then(

@@ -2,30 +2,9 @@ import { describe, expect, test } from 'vitest'
 import { toArguments } from '../../client/arguments.ts'
 import { OPERATORS } from '../../protocol/access.ts'
 import { RESERVED } from '../../protocol/collections.ts'
-import { asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
+import { asKey } from '../../protocol/ids.ts'
 import { encodeProgram } from '../../protocol/programs.ts'
-import { type Answer, NAMES, type Node, QuorumWorld } from './quorum-world.ts'
-
-const text = (value: Uint8Array) => new TextDecoder().decode(value)
-
-function put(world: QuorumWorld, node: Node, key: string, value: string): Promise<Answer | undefined> {
-  const bytes = new TextEncoder().encode(value)
-  const expiry = { type: 'set', atWallMs: asMillis(0) } as const
-  const command = { type: 'put', key: asKey(key), value: bytes, expiry, condition: null } as const
-  return world.ask(node, (request) => ({ type: 'write', request, owner: OPERATORS, identity: null, command }))
-}
-
-async function get(world: QuorumWorld, node: Node, key: string, weak = false) {
-  const consistency = { type: weak ? 'eventual' : 'strong' } as const
-  const command = { type: 'get', keys: [asKey(key)] } as const
-  const options = { consistency, atLeast: NO_SEQ }
-  const answer = await world.ask(node, (request) => ({ type: 'read', request, command, options }))
-  if (answer?.type !== 'values') return answer
-  const [value] = answer.values
-  return value == null ? null : text(value.value)
-}
-
-const othersOf = (world: QuorumWorld, node: Node) => [...world.nodes.values()].filter((one) => one !== node)
+import { get, NAMES, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
 
 describe('a member of a quorum', () => {
   test('the leader writes, every member reads, and says who leads', async () => {
@@ -48,10 +27,11 @@ describe('a member of a quorum', () => {
     const world = new QuorumWorld({ lease: true })
     const leader = await world.elected()
     await put(world, leader, 'k', 'one')
+    await get(world, leader, 'k') // the first read takes a round, which begins the lease
     world.cutOnly(leader)
     expect(await get(world, leader, 'k')).toBe('one')
     expect(leader.host.status.counters.localReads).toBe(1)
-    await world.pass(1_400)
+    await world.pass(250)
     expect(await get(world, leader, 'k')).toBeUndefined()
     expect(await get(world, leader, 'k', true)).toBe('one')
   })
@@ -80,6 +60,7 @@ describe('a member of a quorum', () => {
     await world.pass(2_000)
     await call('DEL', 'h')
     await call('HSET', 'h', 'f7', 'too large to be packed'.repeat(200))
+    await world.pass(150) // the next heartbeat tells the followers of the commit
     expect([...world.nodes.values()].map(partsOf)).toEqual([1, 1, 1])
   })
 
@@ -109,23 +90,6 @@ describe('a member of a quorum', () => {
     const next = await world.elected()
     expect(next.host.raft?.term).toBeGreaterThan(leader.host.raft?.term ?? 0)
     expect(await get(world, next, 'k')).toBe('one')
-  })
-
-  test('with leases, a member that has just started gives no vote', async () => {
-    const world = new QuorumWorld({ lease: true })
-    const leader = await world.elected()
-    const [patient, restarted] = othersOf(world, leader)
-    if (patient === undefined || restarted === undefined) throw new Error('alone')
-    // One follower is cut off until its election timeout ends. Then the leader is cut off, and the other
-    // follower restarts.
-    world.cutOnly(patient)
-    await world.pass(2_600)
-    world.cutOnly(leader)
-    world.restart(restarted.name)
-    await world.pass(1_400)
-    expect(patient.host.raft?.role.type).not.toBe('leader')
-    await world.pass(4_000)
-    expect([...world.nodes.values()].filter(({ host }) => host.raft?.role.type === 'leader')).toHaveLength(1)
   })
 })
 
@@ -181,6 +145,7 @@ describe('a member that lacks what is gone', () => {
     await world.pass(200)
     expect([flushes.length, host.status.receivingSnapshot]).toEqual([1, true])
     flushes.pop()?.()
+    await world.scheduler.runPromises()
     await world.pass(200)
     expect(host.status.receivingSnapshot).toBe(false)
   })

@@ -1,4 +1,14 @@
-import { asChainId, asRequestId, asServerId, type RequestId, type ServerId } from '../../protocol/ids.ts'
+import { OPERATORS } from '../../protocol/access.ts'
+import {
+  asChainId,
+  asKey,
+  asMillis,
+  asRequestId,
+  asServerId,
+  NO_SEQ,
+  type RequestId,
+  type ServerId,
+} from '../../protocol/ids.ts'
 import { QuorumHost } from '../../replication/quorum/quorum-host.ts'
 import type { HostEvent, HostOptions } from '../../server/hosting/replica-host.ts'
 import { SimCluster } from '../../sim/cluster.ts'
@@ -106,3 +116,25 @@ export class QuorumWorld extends SimCluster {
     return node.answers.get(request)
   }
 }
+
+const text = (value: Uint8Array) => new TextDecoder().decode(value)
+
+export function put(world: QuorumWorld, node: Node, key: string, value: string): Promise<Answer | undefined> {
+  const bytes = new TextEncoder().encode(value)
+  const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+  const command = { type: 'put', key: asKey(key), value: bytes, expiry, condition: null } as const
+  return world.ask(node, (request) => ({ type: 'write', request, owner: OPERATORS, identity: null, command }))
+}
+
+export async function get(world: QuorumWorld, node: Node, key: string, weak = false) {
+  const consistency = { type: weak ? 'eventual' : 'strong' } as const
+  const command = { type: 'get', keys: [asKey(key)] } as const
+  const options = { consistency, atLeast: NO_SEQ }
+  const answer = await world.ask(node, (request) => ({ type: 'read', request, command, options }))
+  if (answer?.type !== 'values') return answer
+  const [value] = answer.values
+  return value == null ? null : text(value.value)
+}
+
+export const othersOf = (world: QuorumWorld, node: Node) =>
+  [...world.nodes.values()].filter((one) => one !== node)

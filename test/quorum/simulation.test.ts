@@ -6,16 +6,6 @@ import { staleLeaderRun } from './stale-leader-plan.ts'
 
 const TIMEOUT_MS = 120_000
 
-/**
- * A broken member that votes for any candidate, as plain Raft would. After a restart it ignores the leader's
- * lease.
- */
-class Disloyal extends QuorumHost {
-  protected override mayHeed(): boolean {
-    return true
-  }
-}
-
 /** A broken leader that answers strong reads locally, even if another leader has been elected. */
 class Rash extends QuorumHost {
   override get leaseUntilMs(): number {
@@ -77,16 +67,6 @@ describe('what the checker notices', () => {
     timeout: TIMEOUT_MS,
   }, async () => {
     expect(await noticed(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' }))).toBeNull()
-  })
-
-  test('a voter that forgets its leader with its incarnation', { timeout: TIMEOUT_MS }, async () => {
-    const makeHost = mutant(Disloyal, true)
-    const kind = await noticed(10, (seed) => ({
-      ...staleLeaderRun(seed),
-      replication: 'raft-lease',
-      makeHost,
-    }))
-    expect(kind).toBe('history')
   })
 
   test('a leader that reads without asking anybody', { timeout: TIMEOUT_MS }, async () => {

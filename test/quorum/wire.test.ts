@@ -5,7 +5,7 @@ import { OPERATORS } from '../../protocol/access.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { asKey, asMillis, asRequestNumber, asSessionId } from '../../protocol/ids.ts'
 import { decodeCommand, encodeCommand, type QuorumCommand } from '../../replication/quorum/commands.ts'
-import { decodeRaftMessage, encodeRaftMessage } from '../../replication/quorum/wire.ts'
+import { decodeQuorumMessage, encodeQuorumMessage } from '../../replication/quorum/wire.ts'
 
 const bytes = (...values: number[]) => Uint8Array.from(values)
 
@@ -30,6 +30,7 @@ describe('messages of Raft', () => {
       round: 2 ** 40,
       outcome: { type: 'conflict', prevIndex: asLogIndex(9), xTerm: null, xIndex: null, xLen: asLogIndex(1) },
     },
+    { type: 'append-reply', term: asTerm(3), round: 2, outcome: { type: 'matched', index: asLogIndex(9) } },
     { type: 'vote-request', term: asTerm(1), lastIndex: asLogIndex(0), lastTerm: asTerm(0), transfer: false },
     {
       type: 'snapshot-chunk',
@@ -46,19 +47,26 @@ describe('messages of Raft', () => {
   ]
 
   test.each(messages)('$type passes through its bytes', (message) => {
-    expect(decodeRaftMessage(encodeRaftMessage(message))).toEqual(message)
+    const sent = { message, promiseMs: 250, isIdle: true }
+    expect(decodeQuorumMessage(encodeQuorumMessage(sent))).toEqual(sent)
   })
 
-  test.each([[bytes()], [bytes(9)], [bytes(5, 1, 3, 200, 1)], [bytes(3, 1)]])(
-    'garbage %# is refused',
-    (payload) => {
-      expect(() => decodeRaftMessage(payload)).toThrow(CodecError)
-    },
-  )
+  test.each([
+    [bytes()],
+    [bytes(0, 0, 9)],
+    [bytes(0, 0, 0, 5, 1, 3, 200, 1)],
+    [bytes(0, 0, 1, 1, 1, 0, 0, 0, 3, 7, 1, 0)],
+  ])('garbage %# is refused', (payload) => {
+    expect(() => decodeQuorumMessage(payload)).toThrow(CodecError)
+  })
 
   test('a payload with something behind its message is refused', () => {
-    const payload = encodeRaftMessage({ type: 'timeout-now', term: asTerm(1) })
-    expect(() => decodeRaftMessage(Uint8Array.from([...payload, 0]))).toThrow(CodecError)
+    const payload = encodeQuorumMessage({
+      message: { type: 'timeout-now', term: asTerm(1) },
+      promiseMs: 0,
+      isIdle: false,
+    })
+    expect(() => decodeQuorumMessage(Uint8Array.from([...payload, 0]))).toThrow(CodecError)
   })
 })
 

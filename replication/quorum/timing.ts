@@ -1,0 +1,61 @@
+/**
+ * Gives a Raft group the times by which a chain notices a failure (docs/architecture/health.md). All of them
+ * follow the cluster's time of silence, which an operator may change at any moment. Safety depends on none.
+ */
+import type { Raft } from '../../coordinator/raft/state.ts'
+import { TIMING_LIMITS as LIMITS, PROMISE_MS_MAX, RAFT_TICK_MS } from './limits.ts'
+
+/** What a member knows that changes its timeout. */
+export interface Situation {
+  /** The member has neither heard a leader nor seen an election since its start. */
+  readonly isNew: boolean
+  /** The leader has said that it is idle, so its heartbeats may be four times rarer. */
+  readonly isLeaderIdle: boolean
+  /** Heartbeats or their answers may wait behind bulk data. */
+  readonly isSaturated: boolean
+}
+
+export class Timing {
+  /** The cluster's time of silence, as far as Raft's ticks can measure it. */
+  readonly silenceMs: number
+  readonly heartbeatTicks: number
+
+  constructor(silenceMs: number) {
+    this.silenceMs = Math.max(silenceMs, LIMITS.silenceMsMin)
+    const heartbeatMs = Math.min(LIMITS.heartbeatMsMax, this.silenceMs / LIMITS.heartbeatsPerTimeout)
+    this.heartbeatTicks = Math.max(1, Math.floor(heartbeatMs / RAFT_TICK_MS))
+  }
+
+  get heartbeatMs(): number {
+    return this.heartbeatTicks * RAFT_TICK_MS
+  }
+
+  /** Returns the shortest election timeout, in ticks. A leader resigns after this long without a majority. */
+  electionTicks({ isNew, isLeaderIdle, isSaturated }: Situation): number {
+    let ms = this.silenceMs
+    // Pre-votes protect a leader that is alive, so the first election need not wait for a long timeout.
+    if (isNew) ms = Math.min(ms, LIMITS.firstElectionMsMax)
+    else if (isSaturated) ms = Math.max(ms, LIMITS.saturatedMs)
+    else if (isLeaderIdle) ms = Math.max(ms, LIMITS.idleHeartbeats * this.heartbeatMs)
+    return Math.ceil(ms / RAFT_TICK_MS)
+  }
+
+  /**
+   * Returns how many ticks may pass at once. A pause of the process counts for no more, so that the messages
+   * which arrived meanwhile are handled before a timeout fires.
+   */
+  ticksAtOnceMax({ role }: Raft, { isLeaderIdle }: Situation): number {
+    if (role.type === 'leader') return this.heartbeatTicks
+    return isLeaderIdle ? 5 * this.heartbeatTicks : this.heartbeatTicks + 1
+  }
+
+  /**
+   * Returns the promise that a leader with readers asks for. It is as long as the lease of a chain's member,
+   * and never longer than the election timeout.
+   */
+  promiseMs(roundTripMs: number): number {
+    const usualMs = Math.min(LIMITS.promiseMs, this.silenceMs / 2)
+    const wantedMs = Math.max(usualMs, LIMITS.promiseRoundTrips * roundTripMs)
+    return Math.ceil(Math.min(wantedMs, this.silenceMs, PROMISE_MS_MAX))
+  }
+}

@@ -1,0 +1,52 @@
+import { describe, expect, test } from 'vitest'
+import { groupWithKey, leaderAmong, QUORUM_STORIES } from './lease-stories.ts'
+import { get, type Node, othersOf, put, type QuorumWorld } from './quorum-world.ts'
+
+/** Returns the time until another member leads. */
+async function electionMs(world: QuorumWorld, old: Node): Promise<number> {
+  let ms = 0
+  for (; ms < 10_000 && leaderAmong(othersOf(world, old)) === undefined; ms += 10) await world.pass(10)
+  return ms
+}
+
+describe('PromiseKept', () => {
+  test.each(Object.entries(QUORUM_STORIES))('%s', (_, story) => story())
+})
+
+describe('a quorum notices a failure when a chain does', () => {
+  test.each([200, 500, 2_000])(
+    'a silent leader is replaced after a time of silence of %i ms',
+    async (silenceMs) => {
+      const { world, leader } = await groupWithKey()
+      for (const { memory } of world.servers)
+        if (memory.options !== null) memory.learnOptions({ ...memory.options, silenceMs })
+      await world.pass(300)
+      await get(world, leader, 'k')
+      expect(leader.host.status.leaseMs).toBeLessThan(silenceMs / 2)
+      await put(world, leader, 'k', 'two')
+      world.cutOnly(leader)
+      const ms = await electionMs(world, leader)
+      expect(ms).toBeGreaterThan(silenceMs - 150)
+      expect(ms).toBeLessThan(1.5 * silenceMs + 50)
+    },
+  )
+
+  test.each([
+    { readers: false, msMax: 100 },
+    { readers: true, msMax: 350 },
+  ])('a killed leader is replaced within $msMax ms (readers: $readers)', async ({ readers, msMax }) => {
+    const { world, leader } = await groupWithKey()
+    if (readers) await get(world, leader, 'k')
+    world.server(leader.name).crash()
+    expect(await electionMs(world, leader)).toBeLessThan(msMax)
+  })
+
+  test('an idle group rests and keeps its leader, and still notices silence', async () => {
+    const { world, leader } = await groupWithKey()
+    const term = leader.host.raft?.term
+    await world.pass(10_000)
+    for (const { host } of world.nodes.values()) expect([host.isIdle, host.raft?.term]).toEqual([true, term])
+    world.cutOnly(leader)
+    expect(await electionMs(world, leader)).toBeLessThan(2_400)
+  })
+})
