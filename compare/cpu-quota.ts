@@ -63,6 +63,8 @@ function mounted(mounts: string, ownGroups: string, version: 1 | 2): string | nu
   return existsSync(folder) ? folder : root
 }
 
+let opened = 0
+
 /** A set of control groups. Each limits its processes to a share of one core. */
 export class CpuQuota {
   readonly version: 1 | 2
@@ -73,7 +75,7 @@ export class CpuQuota {
   constructor(version: 1 | 2, parent: string) {
     this.version = version
     this.#parent = parent
-    this.#folder = join(parent, `catenary-${process.pid}-${Date.now().toString(36)}`)
+    this.#folder = join(parent, `catenary-${process.pid}-${Date.now().toString(36)}-${++opened}`)
     if (version === 2) enableCpu(parent)
     mkdirSync(this.#folder)
     try {

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 
 /** /proc reports CPU time in hundredths of a second, whatever tick rate the kernel uses internally. */
 const TICKS_PER_SECOND = 100
@@ -20,6 +20,23 @@ export function cpuSecondsOf(pid: number): number | null {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const ticks = Number(fields[USER]) + Number(fields[SYSTEM])
   return Number.isFinite(ticks) ? ticks / TICKS_PER_SECOND : null
+}
+
+/**
+ * CPU time that the living threads of a process have used so far, in microseconds. It is far more exact than
+ * `cpuSecondsOf`, and takes longer to read.
+ *
+ * @returns null where there is no such process, or no /proc.
+ */
+export function threadCpuUsOf(pid: number): number | null {
+  try {
+    const ns = readdirSync(`/proc/${pid}/task`)
+      .map((task) => Number.parseInt(textOf(`/proc/${pid}/task/${task}/schedstat`), 10) || 0)
+      .reduce((sum, one) => sum + one, 0)
+    return ns === 0 ? null : ns / 1000
+  } catch {
+    return null
+  }
 }
 
 /**

@@ -59,6 +59,8 @@ export interface Slice {
   readonly cpuUs: readonly number[] | null
   /** The share of a core that the load generator used. Near 1, it was the bottleneck. Null in a simulation. */
   readonly clientCpuShare: number | null
+  /** The share of a core that the relay of delayed or narrowed links used. Absent if there was none. */
+  readonly relayCpuShare?: number
   /** The share of all cores that was busy. Near 1, the machine was the bottleneck. Null if it is unknown. */
   readonly machineCpuShare: number | null
   /** The course of a slice with faults, in intervals of equal length. Null for other slices. */

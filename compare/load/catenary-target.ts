@@ -9,43 +9,42 @@ import type { Waiter } from '../../client/engine.ts'
 import type { ReadCommand } from '../../protocol/commands.ts'
 import { asKey, asMillis, type Key } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
+import { transportVia } from '../links/transport-via.ts'
 import type { Done, Target, TargetSpec } from './target.ts'
 
 /** An operation fails after this time. It equals the default timeout of the client that applications use. */
 const TIMEOUT_MS = 10_000
+/** An open loop has a window for its reads, and another for its writes. */
+const LIMITS = { outstandingMax: 20_000 }
 const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
 
 /** @throws if no server of the cluster returns the map of its chains. */
 export async function openCatenary(spec: TargetSpec & { kind: 'catenary' }): Promise<Target> {
-  const { servers, transport, reads: policy, zone } = spec
+  const { reads: policy, prefix = '', via } = spec
   const consistency = { type: spec.consistency }
-  const engine = await startEngine({
-    servers,
-    transport,
-    ...(zone && { zone }),
-    connectTimeoutMs: TIMEOUT_MS,
-  })
+  const options = { connectTimeoutMs: TIMEOUT_MS, limits: LIMITS, ...spec.connect }
+  const engine = await startEngine(options, via === undefined ? undefined : transportVia(via))
   const read = (destination: Destination, command: ReadCommand, done: Done) => {
     const how = { id: engine.newId(), timeoutMs: TIMEOUT_MS, bytes: 0, consistency, policy }
     engine.submit({ type: 'read', destination, command, ...how }, waiterOf(done))
   }
   return {
     submit(operation, done) {
-      const key = asKey(operation.key)
+      const key = asKey(prefix + operation.key)
       const destination = { type: 'slot', slot: slotOf(key) } as const
       if (operation.type === 'read') return read(destination, { type: 'get', keys: [key] }, done)
       if (operation.type === 'scan') {
         // Keys are spread over all chains by their hash. Any one chain may hold all of the first `limit`
         // keys, so ask each chain for `limit` keys.
         const { limit } = operation
-        const command = { type: 'scan', prefix: asKey(''), after: keyBefore(key), limit } as const
+        const command = { type: 'scan', prefix: asKey(prefix), after: keyBefore(key), limit } as const
         const gather = onceAll(engine.chains.length, done)
         for (const chain of engine.chains) read({ type: 'chain', chain }, command, gather)
         return
       }
       const { value } = operation
       const command = { type: 'put', key, value, expiry: NEVER, condition: null } as const
-      const how = { id: engine.newId(), timeoutMs: TIMEOUT_MS, bytes: key.length + value.length }
+      const how = { id: engine.newId(), timeoutMs: TIMEOUT_MS, bytes: key.length + value.length, policy }
       engine.submit({ type: 'write', destination, command, ...how }, waiterOf(done))
     },
     close: () => engine.close(),

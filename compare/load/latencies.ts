@@ -1,65 +1,49 @@
-import { build } from 'hdr-histogram-js'
-import type { LatencySummary } from './task.ts'
+import type { Latencies } from '../results.ts'
 
-/** Histograms count tenths of microseconds: one digit more than reports display. */
-const UNITS_PER_MS = 10_000
-const UNITS_PER_US = 10
-/**
- * The highest latency that is recorded: 200 seconds. Longer latencies are recorded as this value. It fits
- * into 32 bits, for which the histogram is faster.
- */
-const UNITS_MAX = 2_000_000_000
-const CDF_POINTS = 100
+/** The bounds of neighbouring buckets differ by 0.4 %, because each factor of e has this many buckets. */
+const BUCKETS_PER_E = 256
+/** The buckets reach from a microsecond to more than two hours. */
+const BUCKETS = 23 * BUCKETS_PER_E
 
-/** A histogram of the latencies of one kind of operation, with three significant digits. */
-export class Latencies {
-  readonly #histogram = build({
-    bitBucketSize: 32,
-    autoResize: false,
-    lowestDiscernibleValue: 1,
-    highestTrackableValue: UNITS_MAX,
-    numberOfSignificantValueDigits: 3,
-  })
+/** A histogram of latencies, whose percentiles are right to 0.2 %. */
+export class LatencyHistogram {
+  readonly #counts = new Uint32Array(BUCKETS)
+  #count = 0
+  #minUs = Number.POSITIVE_INFINITY
+  #maxUs = 0
 
   record(ms: number): void {
-    const units = ms * UNITS_PER_MS
-    this.#histogram.recordValue(units > UNITS_MAX ? UNITS_MAX : units < 1 ? 1 : Math.round(units))
+    const us = ms * 1000
+    const bucket = us <= 1 ? 0 : Math.min(BUCKETS - 1, Math.round(Math.log(us) * BUCKETS_PER_E))
+    this.#counts[bucket] = (this.#counts[bucket] ?? 0) + 1
+    this.#count++
+    if (us < this.#minUs) this.#minUs = us
+    if (us > this.#maxUs) this.#maxUs = us
   }
 
-  add(other: Latencies): void {
-    this.#histogram.add(other.#histogram)
+  /** Returns a histogram with the latencies of this one and of `other`. */
+  plus(other: LatencyHistogram): LatencyHistogram {
+    const sum = new LatencyHistogram()
+    for (let i = 0; i < BUCKETS; i++) sum.#counts[i] = (this.#counts[i] ?? 0) + (other.#counts[i] ?? 0)
+    sum.#count = this.#count + other.#count
+    sum.#minUs = Math.min(this.#minUs, other.#minUs)
+    sum.#maxUs = Math.max(this.#maxUs, other.#maxUs)
+    return sum
   }
 
-  summary(): LatencySummary {
-    const histogram = this.#histogram
-    const count = histogram.totalCount
-    const at = (percentile: number) =>
-      count === 0 ? 0 : histogram.getValueAtPercentile(percentile) / UNITS_PER_US
-    return {
-      count,
-      meanUs: count === 0 ? 0 : Math.round(histogram.mean) / UNITS_PER_US,
-      minUs: count === 0 ? 0 : histogram.minNonZeroValue / UNITS_PER_US,
-      p50Us: at(50),
-      p90Us: at(90),
-      p95Us: at(95),
-      p99Us: at(99),
-      p999Us: at(99.9),
-      maxUs: count === 0 ? 0 : histogram.maxValue / UNITS_PER_US,
-      cdf: count === 0 ? [] : cdf(at),
-    }
+  /** Returns null if nothing was recorded. */
+  summary(): Latencies | null {
+    const count = this.#count
+    if (count === 0) return null
+    return { count, p50Us: this.#at(0.5), p99Us: this.#at(0.99), maxUs: tenths(this.#maxUs) }
+  }
+
+  /** Returns the lowest latency that this share of the latencies does not exceed. */
+  #at(share: number): number {
+    let bucket = -1
+    for (let left = Math.ceil(share * this.#count); left > 0; ) left -= this.#counts[++bucket] ?? 0
+    return tenths(Math.min(this.#maxUs, Math.max(this.#minUs, Math.exp(bucket / BUCKETS_PER_E))))
   }
 }
 
-/** Samples the cumulative distribution at every percent, and in smaller and smaller steps near 100%. */
-function cdf(at: (percentile: number) => number): [number, number][] {
-  const shares = Array.from({ length: CDF_POINTS - 1 }, (_, i) => (i + 1) / CDF_POINTS)
-  shares.push(0.995, 0.999, 0.9995, 0.9999, 1)
-  const points: [number, number][] = []
-  for (const share of shares) {
-    const us = at(share * 100)
-    const last = points.at(-1)
-    if (last !== undefined && last[0] === us) last[1] = share
-    else points.push([us, share])
-  }
-  return points
-}
+const tenths = (us: number) => Math.round(us * 10) / 10

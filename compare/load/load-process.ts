@@ -1,31 +1,74 @@
-/** A load generator process. Its parent sends it one task at a time, and it replies with the measurements. */
+/**
+ * The process of a load generator. Its parent sends it one request at a time. It keeps its connections and
+ * its stream of operations for as long as the requests name the same ones.
+ */
+import { Rng } from '../../sim/kernel/rng.ts'
+import { OperationStream } from '../workload/operation-stream.ts'
+import { insertAll } from './load-records.ts'
 import { openTarget } from './open-target.ts'
-import { runLoad } from './run-load.ts'
-import type { LoadResult, LoadTask } from './task.ts'
+import { type LoadResult, runLoad } from './run-load.ts'
+import type { Target, TargetSpec } from './target.ts'
+import type { Load, WorkloadSpec } from './task.ts'
+
+export type LoadRequest =
+  | { readonly type: 'fill'; readonly clients: readonly TargetSpec[]; readonly workload: WorkloadSpec }
+  | { readonly type: 'run'; readonly clients: readonly TargetSpec[]; readonly load: Load }
 
 export type LoadMessage =
-  /** The warm-up is over, and the measurement has begun. */
-  | { readonly type: 'span' }
-  | { readonly type: 'done'; readonly result: LoadResult }
+  /** The measurement has begun, or has ended. */
+  | { readonly type: 'began' | 'ended' }
+  /** A request to fill has no result. */
+  | { readonly type: 'done'; readonly result: LoadResult | null }
   | { readonly type: 'failed'; readonly message: string }
 
-const tell = (message: LoadMessage) =>
-  new Promise<void>((resolve) => {
-    process.send?.(message, undefined, undefined, () => resolve())
-  })
+/** A failure to send means that the parent has gone, and then this process exits. */
+const tell = (message: LoadMessage) => void process.send?.(message, undefined, undefined, () => {})
 
-async function work(task: LoadTask): Promise<void> {
-  try {
-    const target = await openTarget(task.target, { retries: task.tolerateErrors })
-    setTimeout(() => void tell({ type: 'span' }), task.warmUpMs)
-    const result = await runLoad(task, target)
-    await target.close()
-    await tell({ type: 'done', result })
-  } catch (error) {
-    await tell({ type: 'failed', message: error instanceof Error ? error.message : String(error) })
+let connected = { key: '', targets: [] as readonly Target[] }
+let streaming: { key: string; stream: OperationStream } | null = null
+
+async function disconnect(): Promise<void> {
+  await Promise.all(connected.targets.map((target) => target.close()))
+  connected = { key: '', targets: [] }
+}
+
+async function targetsOf(clients: readonly TargetSpec[]): Promise<readonly Target[]> {
+  const key = JSON.stringify(clients)
+  if (connected.key !== key) {
+    await disconnect()
+    connected = { key, targets: await Promise.all(clients.map((client) => openTarget(client))) }
   }
+  return connected.targets
+}
+
+function streamOf({ workload, seed }: Load): OperationStream {
+  const key = JSON.stringify(workload)
+  if (streaming?.key !== key) streaming = { key, stream: new OperationStream(workload, new Rng(seed)) }
+  return streaming.stream
+}
+
+async function work(request: LoadRequest): Promise<LoadResult | null> {
+  const targets = await targetsOf(request.clients)
+  if (request.type === 'fill') {
+    for (const target of targets.slice(0, 1)) await insertAll(target, request.workload)
+    return null
+  }
+  const result = await runLoad(request.load, targets, {
+    stream: streamOf(request.load),
+    onBegin: () => tell({ type: 'began' }),
+    onEnd: () => tell({ type: 'ended' }),
+  })
+  // Otherwise the clients would go on with their retries during the next slice.
+  if (result.unanswered > 0) await disconnect()
+  return result
 }
 
 process.once('disconnect', () => process.exit(0))
-process.once('SIGINT', () => {}) // Ctrl-C reaches all processes; this one exits with its parent
-process.on('message', (task: LoadTask) => void work(task))
+process.on('SIGINT', () => {}) // Ctrl-C reaches all processes; this one is ended by its parent
+process.on('message', (request: LoadRequest) => {
+  work(request).then(
+    (result) => tell({ type: 'done', result }),
+    (error: unknown) =>
+      tell({ type: 'failed', message: error instanceof Error ? error.message : String(error) }),
+  )
+})

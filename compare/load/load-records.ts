@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { OperationStream } from '../workload/operation-stream.ts'
-import { openTarget } from './open-target.ts'
-import type { Target, TargetSpec, WireOperation } from './target.ts'
+import type { Target, WireOperation } from './target.ts'
 import type { WorkloadSpec } from './task.ts'
 
 const OUTSTANDING = 256
@@ -17,21 +16,6 @@ const PAUSE_MS = 50
  *
  * @throws the last error if a record failed on every try, or the signal's reason if it is aborted.
  */
-export async function loadRecords(
-  spec: TargetSpec,
-  workload: WorkloadSpec,
-  signal?: AbortSignal,
-): Promise<void> {
-  signal?.throwIfAborted()
-  const target = await openTarget(spec, { retries: true })
-  try {
-    await insertAll(target, workload, signal)
-  } finally {
-    await target.close()
-  }
-}
-
-/** Inserts the records of a workload into a target that is already open. */
 export function insertAll(target: Target, workload: WorkloadSpec, signal?: AbortSignal): Promise<void> {
   const stream = new OperationStream(workload, new Rng(1))
   const fitting = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)

@@ -1,81 +1,107 @@
-import { Latencies } from './latencies.ts'
-import type { OperationType } from './target.ts'
-import type { LatencySummary, LoadResult, LoadTask } from './task.ts'
+import type { Interval, Slice } from '../results.ts'
+import { LatencyHistogram } from './latencies.ts'
+
+/** The figures of a slice that the load generator finds out by itself. */
+export type SliceFigures = Pick<Slice, 'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline'>
+
+/** A request that writes anything counts as a write. */
+export interface Request {
+  readonly isWrite: boolean
+  /** When it began. In an open loop, when it was due. */
+  readonly startedMs: number
+}
+
+const INTERVAL_MS = 250
+/** A long timeline has longer intervals, and not more than this many. */
+const INTERVALS_MAX = 400
+
+class Outcomes {
+  readonly reads = new LatencyHistogram()
+  readonly writes = new LatencyHistogram()
+  errors = 0
+
+  add(isWrite: boolean, latencyMs: number | null, isError: boolean): void {
+    if (isError) this.errors++
+    if (latencyMs !== null) (isWrite ? this.writes : this.reads).record(latencyMs)
+  }
+
+  summary(): Omit<Interval, 'atMs'> {
+    const { errors, reads, writes } = this
+    return { errors, all: reads.plus(writes).summary(), reads: reads.summary(), writes: writes.summary() }
+  }
+}
 
 /**
- * Counts the operations that complete during the measurement, which follows the warm-up. Times come from
- * `performance.now()`.
+ * Counts the requests of one slice. A latency or an error belongs to the time at which its request started.
  */
 export class Tally {
-  readonly #beganMs: number
-  readonly #task: Pick<LoadTask, 'measureMs' | 'bucketMs'>
-  readonly #latencies = new Map<OperationType, Latencies>()
-  readonly #timeline: { done: number; errors: number }[]
-  readonly #counts = { done: 0, errors: 0 }
-  #firstError: string | null = null
+  readonly #measureMs: number
+  readonly #isOpen: boolean
+  readonly #intervalMs: number
+  readonly #total = new Outcomes()
+  readonly #timeline: readonly Outcomes[] | null
+  #beginMs = Number.POSITIVE_INFINITY
+  #succeeded = 0
 
-  constructor(beganMs: number, task: Pick<LoadTask, 'measureMs' | 'bucketMs'>) {
-    const { measureMs, bucketMs } = task
-    this.#beganMs = beganMs
-    this.#task = task
-    const buckets = bucketMs === null ? 0 : Math.ceil(measureMs / bucketMs)
-    this.#timeline = Array.from({ length: buckets }, () => ({ done: 0, errors: 0 }))
+  constructor(options: { measureMs: number; isOpen: boolean; hasTimeline: boolean }) {
+    const { measureMs, isOpen, hasTimeline } = options
+    const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
+    this.#measureMs = measureMs
+    this.#isOpen = isOpen
+    this.#intervalMs = measureMs / intervals
+    this.#timeline = hasTimeline ? Array.from({ length: intervals }, () => new Outcomes()) : null
   }
 
-  get done(): number {
-    return this.#counts.done
+  /** Sets the time at which the lead-in ends. Until it is set, nothing is counted. */
+  beginAt(atMs: number): void {
+    this.#beginMs = atMs
   }
 
-  isPast(nowMs: number): boolean {
-    return nowMs >= this.#beganMs + this.#task.measureMs
+  get endMs(): number {
+    return this.#beginMs + this.#measureMs
   }
 
-  isIn(nowMs: number): boolean {
-    return nowMs >= this.#beganMs && !this.isPast(nowMs)
+  succeeded(request: Request, nowMs: number): void {
+    this.#succeeded += this.#shareInSlice(request.startedMs, nowMs)
+    this.#add(request, nowMs - request.startedMs, false)
   }
 
-  completed(nowMs: number): void {
-    if (this.isIn(nowMs)) this.#count(nowMs, 'done')
+  failed(request: Request, nowMs: number): void {
+    this.#add(request, this.#isOpen ? nowMs - request.startedMs : null, true)
   }
 
-  failed(nowMs: number, error: string): void {
-    this.#firstError ??= error
-    if (this.isIn(nowMs)) this.#count(nowMs, 'errors')
+  /**
+   * Counts a request with the time that it has waited so far. To leave it out would improve the latencies.
+   */
+  unanswered(request: Request, nowMs: number): void {
+    this.#add(request, nowMs - request.startedMs, false)
   }
 
-  latency(type: OperationType, ms: number): void {
-    let latencies = this.#latencies.get(type)
-    if (latencies === undefined) {
-      latencies = new Latencies()
-      this.#latencies.set(type, latencies)
-    }
-    latencies.record(ms)
-  }
-
-  result(clientCpuSeconds: number, open: LoadResult['open'] = null): LoadResult {
-    const all = new Latencies()
-    for (const latencies of this.#latencies.values()) all.add(latencies)
-    const byType = [...this.#latencies].map(([type, found]): [OperationType, LatencySummary] => [
-      type,
-      found.summary(),
-    ])
-    const seconds = this.#task.measureMs / 1000
+  figures(): SliceFigures {
+    const atMs = (i: number) => Math.round(i * this.#intervalMs)
     return {
-      seconds,
-      perSecond: this.#counts.done / seconds,
-      errors: this.#counts.errors,
-      firstError: this.#firstError,
-      all: all.summary(),
-      byType: Object.fromEntries(byType),
-      clientCpuSeconds,
-      timeline: this.#task.bucketMs === null ? null : this.#timeline,
-      open,
+      perSecond: Math.round((this.#succeeded / this.#measureMs) * 1e5) / 100,
+      ...this.#total.summary(),
+      timeline: this.#timeline?.map((interval, i) => ({ atMs: atMs(i), ...interval.summary() })) ?? null,
     }
   }
 
-  #count(nowMs: number, what: 'done' | 'errors'): void {
-    this.#counts[what]++
-    const bucket = this.#timeline[Math.floor((nowMs - this.#beganMs) / (this.#task.bucketMs ?? 1))]
-    if (bucket !== undefined) bucket[what]++
+  /**
+   * Returns how much a request adds to the throughput. The requests of a closed loop tend to end together,
+   * and over a long link a slice holds only a few such waves. One wave more or less would change the result
+   * by a third, so a request counts with the share of its duration that lies in the slice.
+   */
+  #shareInSlice(startedMs: number, endedMs: number): number {
+    const { endMs } = this
+    if (this.#isOpen || endedMs === startedMs) return endedMs >= this.#beginMs && endedMs < endMs ? 1 : 0
+    const insideMs = Math.min(endedMs, endMs) - Math.max(startedMs, this.#beginMs)
+    return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
+  }
+
+  #add({ isWrite, startedMs }: Request, latencyMs: number | null, isError: boolean): void {
+    const atMs = startedMs - this.#beginMs
+    if (atMs < 0 || atMs >= this.#measureMs) return
+    this.#total.add(isWrite, latencyMs, isError)
+    this.#timeline?.[Math.floor(atMs / this.#intervalMs)]?.add(isWrite, latencyMs, isError)
   }
 }

@@ -3,7 +3,9 @@
  * offer the same two calls, `submit` and `close`.
  */
 
+import type { ConnectOptions } from '../../client/connect.ts'
 import type { ReadPolicy } from '../../client/core/events.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
 
 /** Keys have one byte per character. */
 export type Operation =
@@ -30,21 +32,24 @@ export interface Target {
   close(): Promise<void>
 }
 
+/** The options of the client's `connect`, without functions, so that they can be sent to another process. */
+export type PlainConnectOptions = Omit<ConnectOptions, 'tls'> & { readonly tls?: TlsOptions }
+
 /** How to reach a store. This is plain data, because it is sent to the load generator's process. */
 export type TargetSpec =
-  /**
-   * A Catenary cluster, reached over its own protocol. `servers`, `transport` and `reads` mean the same as
-   * the options of the client's `connect` function.
-   */
+  /** A Catenary cluster, reached over its own protocol. */
   | {
       readonly kind: 'catenary'
-      readonly servers: readonly string[]
-      readonly transport: string
+      readonly connect: PlainConnectOptions
+      /** Where reads go, and also the writes of a protocol without a leader. */
       readonly reads: ReadPolicy
       readonly consistency: 'strong' | 'eventual'
-      readonly zone?: string
+      /** The text with which every key begins. Default: none. */
+      readonly prefix?: string
+      /** The way through the relay of delayed links. Default: the client dials directly. */
+      readonly via?: string
     }
-  /** Several clients with equal shares of the outstanding operations. None of them waits for another. */
+  /** One client that has several connections to the store, and uses them in turn. */
   | { readonly kind: 'clients'; readonly clients: readonly TargetSpec[] }
   | PeerSpec
 

@@ -1,49 +1,60 @@
+import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 
 /**
- * The source code of the timer thread. We use a thread because event-loop timers have a resolution of only 1
- * ms. A sleeping thread can wake the main thread to within 0.1 ms, and uses no CPU while it sleeps.
+ * The source code of the timer thread. It waits until `flags[0]` names a time in microseconds, sleeps for
+ * that long, and then wakes the main thread.
  */
 const SOURCE = `
-const { workerData, parentPort } = require('node:worker_threads')
-const { flags, periodNs, originNs } = workerData
-let next = originNs
+const { workerData: flags, parentPort } = require('node:worker_threads')
 for (;;) {
-  const now = Number(process.hrtime.bigint())
-  if (next <= now) next = originNs + (Math.floor((now - originNs) / periodNs) + 1) * periodNs
-  Atomics.wait(flags, 0, 0, (next - now) / 1e6)
-  if (Atomics.load(flags, 0) === 1) break
-  if (Atomics.exchange(flags, 1, 1) === 0) parentPort.postMessage(null)
+  parentPort.postMessage(null)
+  Atomics.wait(flags, 0, 0)
+  Atomics.wait(flags, 1, 0, Atomics.exchange(flags, 0, 0) / 1000)
 }
 `
-const STOP = 0
-/** Set while a tick is sent but not yet handled, so that ticks do not pile up for a busy main thread. */
-const PENDING = 1
+/** Shorter sleeps would cost more CPU time than the requests that they send. */
+const SLEEP_MS_MIN = 0.1
+/** A longer wait is divided, so that the thread is soon free for the next load. */
+const SLEEP_MS_MAX = 5
 
 /**
- * Calls `onTick` every `periodMs`, as precisely as the system's sleep allows. Ticks are skipped while the
- * main thread is busy.
+ * A timer for an open loop. The timers of the event loop have a resolution of 1 ms, which would be added to
+ * the latencies. A sleeping thread wakes the main thread within about 0.1 ms.
  */
 export class Ticker {
   readonly #flags = new Int32Array(new SharedArrayBuffer(8))
-  readonly #worker: Worker
+  readonly #worker = new Worker(SOURCE, { eval: true, workerData: this.#flags })
+  #onTick: (() => number) | null = null
+  #isSleeping = false
 
-  constructor(periodMs: number, onTick: () => void) {
-    const workerData = {
-      flags: this.#flags,
-      periodNs: periodMs * 1e6,
-      originNs: Number(process.hrtime.bigint()),
-    }
-    this.#worker = new Worker(SOURCE, { eval: true, workerData })
-    this.#worker.on('message', () => {
-      Atomics.store(this.#flags, PENDING, 0)
-      onTick()
+  /** Starts the thread. It does not keep the process alive. */
+  static async open(): Promise<Ticker> {
+    const ticker = new Ticker()
+    await once(ticker.#worker, 'message')
+    ticker.#worker.on('message', () => {
+      ticker.#isSleeping = false
+      ticker.#tick()
     })
+    ticker.#worker.unref()
+    return ticker
   }
 
-  async stop(): Promise<void> {
-    Atomics.store(this.#flags, STOP, 1)
-    Atomics.notify(this.#flags, STOP)
-    await this.#worker.terminate()
+  /** @param onTick - returns the time of `performance.now()` at which it must be called again. */
+  start(onTick: () => number): void {
+    this.#onTick = onTick
+    if (!this.#isSleeping) this.#tick()
+  }
+
+  stop(): void {
+    this.#onTick = null
+  }
+
+  #tick(): void {
+    if (this.#onTick === null) return
+    const sleepMs = Math.min(SLEEP_MS_MAX, Math.max(SLEEP_MS_MIN, this.#onTick() - performance.now()))
+    this.#isSleeping = true
+    Atomics.store(this.#flags, 0, Math.round(sleepMs * 1000))
+    Atomics.notify(this.#flags, 0)
   }
 }

@@ -1,212 +1,177 @@
-/**
- * Catenary as a system to compare, once for each protocol and option. All use the same logs, disks and
- * client.
- */
-
+/** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Durability } from '../../protocol/cluster.ts'
-import { PROTOCOLS, REPLICATIONS, type Replication } from '../../protocol/replication.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { type LocalCluster, startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
-import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
+import { type LocalCluster, layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
+import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
+import type { OurContender } from '../experiment/contenders.ts'
+import { isPlain } from '../experiment/network.ts'
+import { Links } from '../links/links.ts'
 import type { TargetSpec } from '../load/target.ts'
-import type { RunningSystem, System, SystemOptions, Variant } from '../system.ts'
-import { type Broker, missingBroker, startBroker } from './nats-broker.ts'
+import { missingBroker, startBroker } from './nats-broker.ts'
 import { builtFile, missingUnlessBuilt } from './own-program.ts'
+import type { ClientPlace, RunningSystem, System, SystemOptions } from './system.ts'
 
 const ENTRY = 'cli/main.js'
-const DURABILITY: Readonly<Record<SystemOptions['durability'], { store: Durability; says: string }>> = {
-  durable: { store: 'sync', says: 'sync: on the disk of every replica before it is acknowledged' },
-  relaxed: {
-    store: 'interval',
-    says: 'interval: in the page cache of every replica, which is synced every 100 ms',
-  },
-  memory: { store: 'memory', says: 'memory: in the memory of every replica; never synced' },
+const READY_MS = 90_000
+/** Each look costs every server CPU time, which it needs for its start. */
+const LOOK_EVERY_MS = 200
+
+export const DURABILITY: Readonly<Record<SystemOptions['durability'], { store: Durability; says: string }>> =
+  {
+    durable: { store: 'sync', says: 'sync: every replica that a write waits for has synced it' },
+    relaxed: { store: 'interval', says: 'interval: in the page cache, which is synced every 100 ms' },
+    memory: { store: 'memory', says: 'memory: never synced' },
+  }
+export const OWN_CLIENT = 'the core of Catenary’s own client, with one connection to each server'
+
+type Flavour = Pick<OurContender, 'replication' | 'deployed'>
+
+export function catenarySystem(flavour: Flavour): System {
+  const { deployed } = flavour
+  return {
+    lacks: deployed === 'redis' ? ['scan'] : [],
+    refusal({ network, chains, faults }) {
+      if (deployed === 'nats' && !isPlain(network))
+        return 'its messages pass a broker, and the experiment does not say where that is'
+      if (deployed === 'redis' && (chains > 1 || faults.length > 0))
+        return 'the Redis driver follows no redirects, so it cannot use several chains or survive a fault'
+      return null
+    },
+    missing: async () => missingUnlessBuilt(ENTRY) ?? (deployed === 'nats' ? missingBroker() : null),
+    start: (options) => start(flavour, options),
+  }
 }
 
-type CatenaryTarget = Extract<TargetSpec, { kind: 'catenary' }>
-type Way = Pick<CatenaryTarget, 'reads' | 'consistency'> & Pick<Variant, 'name' | 'level'>
-
-const strong = (name: string, reads: Way['reads']): Way => ({
-  name,
-  reads,
-  consistency: 'strong',
-  level: 'linearizable',
-})
-const stale = (name: string): Way => ({ name, reads: 'spread', consistency: 'eventual', level: 'stale' })
-
-/** A configuration of Catenary: one of its protocols, or CRAQ with an option that is off by default. */
-interface Flavour {
-  readonly title: string
-  readonly says: string
-  /** The read modes. An experiment that measures only one mode uses the first. */
-  readonly ways: readonly Way[]
-  /** Default: craq. */
-  readonly protocol?: Replication
-  readonly onlyIfNamed?: true
-  readonly env?: Readonly<Record<string, string>>
+async function start({ replication, deployed }: Flavour, options: SystemOptions): Promise<RunningSystem> {
+  const { directory, replicas, chains = 1, relayedClients } = options
+  const durability = DURABILITY[options.durability]
+  const isBare = deployed === undefined
+  const broker = deployed === 'nats' ? await startBroker(directory) : null
+  const links = relayedClients === undefined ? null : new Links()
+  let started: LocalCluster | null = null
+  const stop = async () => {
+    await started?.kill()
+    await Promise.all([broker?.group.end(), links?.close()])
+  }
+  try {
+    const cluster = await layOutCluster({
+      directory,
+      entry: builtFile(ENTRY),
+      coordinators: 1,
+      servers: replicas,
+      chains,
+      replication: replicas,
+      protocol: replication,
+      durability: durability.store,
+      transport: broker?.url ?? 'tcp',
+      env: isBare ? { CATENARY_GROUP_COMMIT_MS: '0' } : {},
+      logLevel: 'warn',
+      ownZones: true,
+      ...(deployed === 'redis' && { redis: 'cluster' }),
+      ...(links !== null && { site: links.siteOf }),
+    })
+    started = cluster
+    const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
+    await links?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
+    for (const process of cluster.processes) process.start()
+    await untilWhole(cluster, options.signal)
+    if (isBare) await setDemoteSlow(cluster, false)
+    const flags = [
+      `--replication ${replication}`,
+      `--durability ${durability.store}`,
+      ...(isBare ? ['--group-commit-ms 0', '--demote-slow off, unless a member is made slow'] : []),
+      ...(deployed === 'nats' ? ['--transport nats://..., with one broker'] : []),
+      'one coordinator',
+    ]
+    const client = deployed === 'redis' ? 'RESP2, pipelined on one connection to each server' : OWN_CLIENT
+    const version = packageVersion()
+    return {
+      record: { kind: 'catenary', version, replicas, durability: durability.says, flags, client },
+      servers: cluster.servers.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
+      members: async () =>
+        membersOf(await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))),
+      target(place) {
+        const via = links === null ? {} : { via: links.viaOf(place.name) }
+        if (deployed === 'redis') return { ...redisTarget(cluster, place), ...via }
+        const connect = { servers: cluster.clientServers, transport: broker?.url ?? 'tcp' }
+        return nativeTarget({ connect, ...via }, place)
+      },
+      ...(links !== null && { links }),
+      ...(isBare && { demoteSlowMembers: () => setDemoteSlow(cluster, true) }),
+      stop,
+    }
+  } catch (error) {
+    await stop()
+    throw error
+  }
 }
 
-const CRAQ_WAYS = [strong('any replica', 'spread'), stale('any replica, eventual')]
+async function untilWhole(cluster: LocalCluster, signal: AbortSignal | undefined): Promise<void> {
+  const endMs = performance.now() + READY_MS
+  do {
+    await sleep(LOOK_EVERY_MS)
+    signal?.throwIfAborted()
+    const ended = cluster.processes.find(({ isRunning }) => !isRunning)
+    if (ended !== undefined) throw new Error(`${ended.name} has exited: ${ended.output.trim().slice(-500)}`)
+    if (performance.now() > endMs) throw new Error(`the cluster is not whole after ${READY_MS / 1000} s`)
+  } while (!(await cluster.isWhole()))
+}
+
+async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void> {
+  const operator = new LocalOperator(cluster)
+  await operator.setDemoteSlow(isOn).finally(() => operator.close())
+}
 
 /**
- * Titles and read modes for particular replication protocols. They override the defaults that `flavourOf`
- * derives from `PROTOCOLS`.
+ * Returns the serving members of the first chain in their order, with its leader first.
+ *
+ * @param statuses - null for a server that did not answer.
  */
-const DETAILS: Partial<Record<Replication, Partial<Flavour>>> = {
-  craq: { title: 'Catenary, CRAQ', ways: CRAQ_WAYS },
-  chain: { title: 'Catenary, chain replication' },
-  raft: {
-    title: 'Catenary, Raft',
-    ways: [
-      strong('leader, ReadIndex', 'head'),
-      strong('any replica, ReadIndex', 'spread'),
-      stale('any replica, stale'),
-    ],
-  },
-  'raft-lease': { title: 'Catenary, Raft with leases', ways: [strong('leader, lease', 'head')] },
-  'primary-backup': { ways: [strong('primary', 'head')] },
+export function membersOf(statuses: readonly (DataServerStatus | null)[]): string[] {
+  const replicas = statuses.flatMap(
+    (status) => status?.replicas.map((replica) => ({ ...replica, server: status.server })) ?? [],
+  )
+  const newest = (chain: string) =>
+    replicas.filter((replica) => replica.chain === chain).sort((a, b) => b.epoch - a.epoch)[0]?.members ?? []
+  const chains = [...new Set(replicas.map(({ chain }) => chain))].sort()
+  const [first = ''] = chains
+  const serves = (server: string, chain: string) =>
+    newest(chain).some((member) => member.server === server && member.serving) &&
+    replicas.some((replica) => replica.server === server && replica.chain === chain && replica.serving)
+  // If every server has every chain, it must serve them all.
+  const needed = newest(first).length === statuses.length ? chains : [first]
+  const members = newest(first)
+    .map(({ server }) => server)
+    .filter((server) => needed.every((chain) => serves(server, chain)))
+  const leader = replicas.find(({ chain, role }) => chain === first && role === 'leader')?.server
+  return [...members.filter((server) => server === leader), ...members.filter((server) => server !== leader)]
 }
 
-function flavourOf(protocol: Replication): Flavour {
-  const { summary, readers } = PROTOCOLS[protocol]
-  const way = readers === 'any' ? strong('any replica', 'spread') : strong(readers, readers)
-  return { title: `Catenary, ${protocol}`, says: summary, protocol, ways: [way], ...DETAILS[protocol] }
+type NativeSpec = Extract<TargetSpec, { kind: 'catenary' }>
+
+/** A client keeps to one server by naming its zone, because each server has a zone of its own name. */
+export function nativeTarget(
+  way: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
+  { members, near, seeksFastest, reading }: ClientPlace,
+): TargetSpec {
+  const { readsAt = 'any', consistency = 'strong' } = reading ?? {}
+  const spec = { kind: 'catenary', ...way, consistency } as const
+  if (readsAt !== 'any') return { ...spec, reads: readsAt }
+  if (seeksFastest) return { ...spec, reads: 'nearest' }
+  if (near.length === members.length) return { ...spec, reads: 'spread' }
+  const clients = near.map((zone) => ({
+    ...spec,
+    connect: { ...way.connect, zone },
+    reads: 'nearest' as const,
+  }))
+  return clients.length === 1 && clients[0] !== undefined ? clients[0] : { kind: 'clients', clients }
 }
 
-/** Further configurations to measure. Each is CRAQ with one server option that is off by default. */
-const VARIANTS = {
-  nats: {
-    title: 'Catenary over NATS',
-    says: 'a NATS broker carries every message (--transport nats://...)',
-    onlyIfNamed: true,
-    ways: CRAQ_WAYS,
-  },
-  redis: {
-    title: 'Catenary through its Redis listener',
-    says: 'GET at every replica, SET at the head (--redis-port)',
-    onlyIfNamed: true,
-    ways: [strong('any replica', 'spread')],
-  },
-} as const satisfies Readonly<Record<string, Flavour>>
-
-type VariantName = keyof typeof VARIANTS
-type FlavourName = Replication | VariantName
-export const FLAVOUR_NAMES = [...REPLICATIONS, ...Object.keys(VARIANTS)] as FlavourName[]
-
-const isVariant = (name: FlavourName): name is VariantName => name in VARIANTS
-
-/** @example catenarySystem('craq').id // 'catenary-craq' */
-export function catenarySystem(name: FlavourName): System {
-  const flavour: Flavour = isVariant(name) ? VARIANTS[name] : flavourOf(name)
-  const [id, kind] = [`catenary-${name}`, 'catenary' as const]
-  const { title, ways, onlyIfNamed = false, protocol = 'craq', env = {} } = flavour
-  return {
-    id,
-    title,
-    kind,
-    onlyIfNamed,
-    effort: { ways: ways.length, startMs: 3500 },
-    ...(name === 'redis' ? { lacks: ['scan'] } : {}),
-    supports: ({ replicas }) => [1, 3, 5, 7].includes(replicas),
-    missing: async () => missingUnlessBuilt(ENTRY) ?? (name === 'nats' ? missingBroker() : null),
-    async start(options) {
-      const { directory, replicas, chains = 1 } = options
-      const broker = name === 'nats' ? await startBroker(directory) : null
-      const transport = broker?.url ?? 'tcp'
-      const durability = DURABILITY[options.durability]
-      try {
-        const cluster = await startLocalCluster({
-          directory,
-          entry: builtFile(ENTRY),
-          servers: replicas,
-          chains,
-          replication: replicas,
-          protocol,
-          durability: durability.store,
-          transport,
-          env,
-          logLevel: 'warn',
-          ownZones: true,
-          ...(name === 'redis' ? { redis: 'cluster' } : {}),
-        })
-        const flags = [
-          flavour.says,
-          `--replication ${protocol}`,
-          `--durability ${durability.store}`,
-          `--replicas ${replicas}`,
-          `--chains ${chains}`,
-          `${cluster.coordinators.length} coordinators`,
-        ]
-        const client =
-          name === 'redis'
-            ? 'RESP2 by hand, one connection to each server, all that is outstanding pipelined'
-            : 'the core of Catenary’s own client: one connection to each server, writes that happen once'
-        const version = packageVersion()
-        const redis = name === 'redis' ? await redisTarget(cluster) : null
-        const servers = cluster.clientServers
-        return {
-          ...running(cluster, broker),
-          record: { id, title, kind, version, replicas, durability: durability.says, flags, client },
-          variants: ways.map((way) => {
-            const { name, level, reads, consistency } = way
-            const target = redis ?? { kind: 'catenary', servers, transport, reads, consistency }
-            if (target.kind !== 'catenary' || reads !== 'spread') return { name, level, target }
-            const attached = cluster.servers.map(({ name: zone }) => ({
-              ...target,
-              reads: 'nearest' as const,
-              zone,
-            }))
-            return { name, level, target, attached }
-          }),
-        }
-      } catch (error) {
-        await broker?.group.end()
-        throw error
-      }
-    },
-  }
-}
-
-async function redisTarget(cluster: LocalCluster): Promise<TargetSpec> {
-  const members = (await cluster.chain())?.members ?? []
-  const [endpoint = '', ...replicas] = members.map(({ server }) => `127.0.0.1:${cluster.redisPort(server)}`)
-  return { kind: 'redis', endpoint, replicas, wait: 0 }
-}
-
-function running(cluster: LocalCluster, broker: Broker | null): Omit<RunningSystem, 'record' | 'variants'> {
-  let quota: CpuQuota | null = null
-  /** Returns the server's role in the first chain. It may have different roles in other chains. */
-  const partOf = async (name: string) => {
-    if (!cluster.servers.some((server) => server.name === name)) return 'coordinator'
-    const status = await cluster.serverStatus(name)
-    const role = status?.replicas.find(({ chain }) => chain === 'c0')?.role ?? 'none'
-    return role === 'head and tail' ? 'head' : role
-  }
-  return {
-    limit(percent) {
-      quota ??= openCpuQuota()
-      for (const { name, pid } of cluster.servers) if (pid !== null) quota.limit(name, pid, percent)
-    },
-    async processes() {
-      const found = cluster.processes.map(async ({ name, pid }) =>
-        pid === null ? [] : [{ name, pid, part: await partOf(name) }],
-      )
-      const brokers = (broker?.group.running ?? []).map(({ name, pid }) => ({ name, pid, part: 'broker' }))
-      return [...(await Promise.all(found)).flat(), ...brokers]
-    },
-    async traffic() {
-      const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
-      const sum = (what: 'messages' | 'bytes' | 'syncs') =>
-        statuses.reduce((total, status) => total + (status?.traffic?.[what] ?? 0), 0)
-      if (statuses.includes(null)) return null
-      return { messages: sum('messages'), bytes: sum('bytes'), syncs: sum('syncs') }
-    },
-    kill: (name) => cluster.process(name).kill(),
-    restart: async (name) => cluster.process(name).start(),
-    async stop() {
-      quota?.close() // a server would take long to exit under the CPU quota
-      await cluster.kill().catch(() => {})
-      await broker?.group.end()
-    },
-  }
+function redisTarget(cluster: LocalCluster, { members, near }: ClientPlace) {
+  const [head = '', ...others] = members
+  const addressOf = (server: string) => `127.0.0.1:${cluster.redisPort(server)}`
+  const replicas = others.filter((server) => near.includes(server)).map(addressOf)
+  return { kind: 'redis', endpoint: addressOf(head), replicas, wait: 0 } as const
 }

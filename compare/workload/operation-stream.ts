@@ -33,6 +33,8 @@ export class OperationStream {
   readonly #draw: DrawKey
   readonly #values: readonly Uint8Array[]
   readonly #types: readonly OperationType[]
+  readonly #readTypes: readonly OperationType[]
+  readonly #writeTypes: readonly OperationType[]
   /** The cumulative shares of the operation types, from 0 to 1. */
   readonly #bounds: readonly number[]
   readonly #kept: Readonly<Record<KeptType, (Operation | null)[]>>
@@ -45,6 +47,8 @@ export class OperationStream {
     this.#workload = workload
     this.#rng = rng
     this.#types = TYPES.filter((type) => (shares[type] ?? 0) > 0)
+    this.#readTypes = this.#types.filter((type) => type === 'read' || type === 'scan')
+    this.#writeTypes = this.#types.filter((type) => !this.#readTypes.includes(type))
     let sum = 0
     this.#bounds = this.#types.map((type) => {
       sum += shares[type] ?? 0
@@ -69,7 +73,20 @@ export class OperationStream {
   }
 
   next(): Operation {
-    const type = this.#types.length === 1 ? this.#types[0] : this.#drawType()
+    return this.#ofType(this.#types.length === 1 ? this.#types[0] : this.#drawType())
+  }
+
+  /** Returns the next operation that writes, or the next one that only reads. The workload must have one. */
+  nextOfKind(isWrite: boolean): Operation {
+    const types = isWrite ? this.#writeTypes : this.#readTypes
+    let type = types[0]
+    if (types.length > 1)
+      do type = this.#drawType()
+      while (type !== undefined && !types.includes(type))
+    return this.#ofType(type)
+  }
+
+  #ofType(type: OperationType | undefined): Operation {
     switch (type) {
       case 'read':
       case 'update':

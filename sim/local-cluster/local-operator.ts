@@ -33,6 +33,11 @@ export class LocalOperator {
     await this.#insist(() => changeCluster(this.#client, () => ({ replicationFactor })))
   }
 
+  /** Decides whether the manager replaces members that make their chain slow. */
+  async setDemoteSlow(demoteSlow: boolean): Promise<void> {
+    await this.#insist(() => changeCluster(this.#client, () => ({ demoteSlow })))
+  }
+
   /** Orders a new number of chains, and returns the chains that the cluster will have. */
   scaleChains(count: number): Promise<ChainId[]> {
     return this.#insist(() => orderChains(this.#client, count))

@@ -10,7 +10,7 @@ import { ycsb } from '../../compare/workload/workloads.ts'
 import { runBareServer } from '../bench/bare-node/bare-server.ts'
 import { listenBare } from '../bench/bare-node/bare-socket.ts'
 import { openBare } from '../bench/bare-node/bare-target.ts'
-import { loadTask } from './fake-target.ts'
+import { shortLoad } from './short-load.ts'
 
 const ask = (target: Target, operation: WireOperation) =>
   new Promise<string | null>((resolve) => target.submit(operation, resolve))
@@ -40,10 +40,10 @@ describe.each(['fixed', 'fields'] as const)('a bare server in %s', (codec) => {
     const workload = ycsb('A', { recordCount: 300, valueBytes: 100 })
     const target = await openBare(spec)
     await insertAll(target, workload)
-    const result = await runLoad(loadTask({ workload }), target)
+    const { figures: result } = await runLoad(shortLoad({ workload }), [target])
     await target.close()
     expect(result.errors).toBe(0)
-    expect(result.all.count).toBeGreaterThan(100)
+    expect(result.all?.count).toBeGreaterThan(100)
   })
 })
 
@@ -57,27 +57,26 @@ describe.each(['fixed', 'fields'] as const)('a bare relay in %s', (codec) => {
     const spec = { port: next ?? 0, codec } as const
     const workload = { ...ycsb('A', { recordCount: 50, valueBytes: 20_000 }), shares: { update: 1 } }
     const target = await openBare(spec)
-    const result = await runLoad(loadTask({ workload }), target)
+    const { figures: result } = await runLoad(shortLoad({ workload }), [target])
     await target.close()
     expect(result.errors).toBe(0)
-    expect(result.all.count).toBeGreaterThan(0)
+    expect(result.all?.count).toBeGreaterThan(0)
     if (onDisk) {
       const sizes = ['head', 'middle', 'tail'].map((name) => statSync(join(folder, name)).size)
-      expect(sizes[0]).toBeGreaterThanOrEqual(result.all.count * 20_000)
+      expect(sizes[0]).toBeGreaterThanOrEqual((result.all?.count ?? 0) * 20_000)
       expect(new Set(sizes).size).toBe(1)
     }
   })
 })
 
-test('a server that goes away in the middle of a run ends it with a clear error', async () => {
+test('a server that goes away in the middle of a run gives a clear error', async () => {
   const sockets: Socket[] = []
   const { port, server } = await listenBare(() => () => setTimeout(() => sockets[0]?.destroy(), 100))
   server.on('connection', (socket) => sockets.push(socket))
   const spec = { port, codec: 'fixed' } as const
   const target = await openBare(spec)
-  await expect(runLoad(loadTask(), target)).rejects.toThrow(
-    'a read failed: the bare process: the connection was closed (0 operations had succeeded',
-  )
+  const { firstError } = await runLoad(shortLoad(), [target])
+  expect(firstError).toBe('the bare process: the connection was closed')
   server.close()
   await expect(openBare(spec)).rejects.toThrow('ECONNREFUSED')
 })

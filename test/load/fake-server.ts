@@ -39,9 +39,9 @@ export async function startFakeServer(
     (send) => (payload) => send(encodeFrame(encodeServerBatch(decodeClientBatch(payload).map(reply)))),
   )
   const servers = ['127.0.0.1:1', `127.0.0.1:${port}`] // the first address is unreachable
-  const how = { transport: 'tcp', reads: 'spread', consistency: 'strong' } as const
+  const how = { reads: 'spread', consistency: 'strong' } as const
   onTestFinished(() => void server.close())
-  return { heard, spec: { kind: 'catenary', servers, ...how } as const }
+  return { heard, spec: { kind: 'catenary', connect: { servers }, ...how } as const }
 }
 
 function wentWell({ type, call, command }: Asked): ServerMessage {

@@ -60,19 +60,11 @@ async function measure(
   await insertAll(target, workload)
   const cells: string[] = []
   for (const outstanding of OUTSTANDING) {
-    const { all, perSecond } = await runLoad(
-      {
-        workload,
-        loop: { type: 'closed', outstanding },
-        warmUpMs: spanMs,
-        measureMs: spanMs,
-        seed: 1,
-        bucketMs: null,
-        tolerateErrors: false,
-      },
-      target,
-    )
-    cells.push(outstanding === 1 ? latencyText(all.p50Us) : rateText(perSecond))
+    const loop = { type: 'closed', outstanding } as const
+    const load = { workload, loop, leadInMs: spanMs, measureMs: spanMs, seed: 1, hasTimeline: false }
+    const { figures, firstError } = await runLoad(load, [target])
+    if (firstError !== null) throw new Error(firstError)
+    cells.push(outstanding === 1 ? latencyText(figures.all?.p50Us ?? 0) : rateText(figures.perSecond))
   }
   await target.close()
   for (const child of children.reverse()) child.kill()

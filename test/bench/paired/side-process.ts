@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../../client/index.ts'
 import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
-import { Latencies } from '../../../compare/load/latencies.ts'
+import { LatencyHistogram } from '../../../compare/load/latencies.ts'
 import { textOf } from '../../../compare/process-cpu.ts'
 import { cpuUsOf } from '../slices.ts'
 import type { Figures, Order, Side } from './side.ts'
@@ -90,7 +90,7 @@ function nextKey(keys: number): string {
 async function measure({ workload, ms }: Order): Promise<Figures> {
   const { outstanding, writeShare, keys } = workload
   const value = Buffer.alloc(workload.valueBytes, 'x')
-  const [reads, writes] = [new Latencies(), new Latencies()]
+  const [reads, writes] = [new LatencyHistogram(), new LatencyHistogram()]
   const [cpuBeforeUs, beganMs] = [serversCpuUs(), performance.now()]
   let done = 0
   const loop = async (client: Client) => {
@@ -119,8 +119,8 @@ async function measure({ workload, ms }: Order): Promise<Figures> {
   }
 }
 
-function latencyFigures(kind: string, latencies: Latencies): Figures {
-  const { count, p50Us, p99Us } = latencies.summary()
+function latencyFigures(kind: string, latencies: LatencyHistogram): Figures {
+  const { count, p50Us, p99Us } = latencies.summary() ?? { count: 0, p50Us: 0, p99Us: 0 }
   return count === 0 ? {} : { [`${kind} median, us`]: p50Us, [`${kind} p99, us`]: p99Us }
 }
 

@@ -1,0 +1,28 @@
+import type { Rng } from '../workload/zipfian.ts'
+
+/**
+ * The times at which the requests of an open loop are due: one at a random time in each period. So the rate
+ * is exact even in a short slice, and the requests keep step neither with a timer nor with each other.
+ */
+export class Arrivals {
+  readonly #startMs: number
+  readonly #periodMs: number
+  readonly #rng: Rng
+  #periods = 0
+  /** When the next request is due. */
+  dueMs = 0
+
+  constructor(options: { startMs: number; perSecond: number; rng: Rng }) {
+    this.#startMs = options.startMs
+    this.#periodMs = 1000 / options.perSecond
+    this.#rng = options.rng
+    this.take()
+  }
+
+  /** Returns `dueMs`, and moves on to the next request. */
+  take(): number {
+    const { dueMs } = this
+    this.dueMs = this.#startMs + (this.#periods++ + this.#rng.fraction()) * this.#periodMs
+    return dueMs
+  }
+}

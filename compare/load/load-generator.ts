@@ -1,0 +1,56 @@
+import { fork } from 'node:child_process'
+import { NODE_ARGS } from '../../sim/local-cluster/node-args.ts'
+import { builtFile } from '../systems/own-program.ts'
+import type { LoadMessage, LoadRequest } from './load-process.ts'
+import type { LoadResult } from './run-load.ts'
+import type { LoadOptions } from './slice-load.ts'
+import type { TargetSpec } from './target.ts'
+import type { Load, WorkloadSpec } from './task.ts'
+
+type Moments = Pick<LoadOptions, 'onBegin' | 'onEnd'>
+
+/** Sends load to a store. Its calls throw if the store cannot be reached, or if the generator has ended. */
+export interface LoadGenerator {
+  /** Writes the records of a workload through the first client. */
+  fill(clients: readonly TargetSpec[], workload: WorkloadSpec): Promise<void>
+  run(clients: readonly TargetSpec[], load: Load, moments?: Moments): Promise<LoadResult>
+  /** Never throws. */
+  end(): Promise<void>
+}
+
+/** Starts a load generator in a process of its own, which keeps its compiled code from slice to slice. */
+export function startLoadGenerator(): LoadGenerator {
+  // It has the servers' memory flags, so that garbage collection costs the same in all processes.
+  const child = fork(builtFile('compare/load/load-process.js'), [], {
+    execArgv: [...NODE_ARGS.server],
+    serialization: 'advanced',
+  })
+  let onMessage: (message: LoadMessage) => void = () => {}
+  child.on('message', (message: LoadMessage) => onMessage(message))
+  const exited = new Promise<string>((resolve) => {
+    child.once('exit', (code, signal) => resolve(signal ?? `status ${code}`))
+    child.on('error', ({ message }) => resolve(message))
+  })
+  const ask = (request: LoadRequest, { onBegin, onEnd }: Moments = {}) =>
+    new Promise<LoadResult | null>((resolve, reject) => {
+      onMessage = (message) => {
+        if (message.type === 'done') resolve(message.result)
+        else if (message.type === 'failed') reject(new Error(message.message))
+        else (message.type === 'began' ? onBegin : onEnd)?.()
+      }
+      void exited.then((how) => reject(new Error(`the load generator has ended (${how})`)))
+      child.send(request, () => {}) // if this fails, the process has exited
+    })
+  return {
+    fill: async (clients, workload) => void (await ask({ type: 'fill', clients, workload })),
+    async run(clients, load, moments) {
+      const result = await ask({ type: 'run', clients, load }, moments)
+      if (result === null) throw new Error('the load generator sent no result')
+      return result
+    },
+    async end() {
+      child.kill('SIGKILL')
+      await exited
+    },
+  }
+}

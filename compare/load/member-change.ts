@@ -1,0 +1,16 @@
+import { replicaName } from '../experiment/network.ts'
+
+/**
+ * Describes how the members of a system differ from the positions that they had. Returns null if they do not.
+ *
+ * @example
+ * memberChange(['b', 'a', 'c'], ['c', 'a']) // 'the members were n3, n2, with the head or leader first'
+ */
+export function memberChange(positions: readonly string[], now: readonly string[]): string | null {
+  if (now.join() === positions.join()) return null
+  if (now.length === 0) return 'no replica served'
+  const names = now.map((server) =>
+    positions.includes(server) ? replicaName(positions.indexOf(server)) : 'a new one',
+  )
+  return `the members were ${names.join(', ')}, with the head or leader first`
+}

@@ -1,0 +1,302 @@
+/**
+ * The load of one slice: a lead-in that is not counted, the measurement, and a wait for the last answers. It
+ * has no clock and no sockets, so that real processes and the simulator count in the same way.
+ */
+import { Rng } from '../../sim/kernel/rng.ts'
+import { OperationStream } from '../workload/operation-stream.ts'
+import { readShare } from '../workload/workloads.ts'
+import { Arrivals } from './arrivals.ts'
+import { type SliceFigures, Tally } from './tally.ts'
+import type { Done, Operation, OperationType, Target, WireOperation } from './target.ts'
+import type { Load, Loop } from './task.ts'
+
+/** A closed loop replaces a failed request after this time, so that it does not flood a dead store. */
+const AFTER_ERROR_MS = 10
+/** After the end, an open loop still sends its late requests for this long. */
+const CATCH_UP_MS = 100
+/** The wait for the last answers ends when none has come for this long, plus the lead-in. */
+const SILENCE_MS = 2000
+/** A closed loop begins its measurement after this time even if some first requests have no answer. */
+const FIRST_ANSWERS_MS_MAX = 10_000
+/** The values that an open loop has in flight stay below this size, because a client accepts 48 MiB. */
+const WRITTEN_BYTES_MAX = 32e6
+
+export interface LoadClock {
+  now(): number
+  after(ms: number, act: () => void): void
+}
+
+export interface LoadOptions {
+  /** The source of the operations. Default: a new one from the load's workload and seed. */
+  readonly stream?: OperationStream
+  /** Called when the lead-in ends. */
+  readonly onBegin?: () => void
+  /** Called when the measurement ends. Some requests are still in flight then. */
+  readonly onEnd?: () => void
+  /** Called when `isDrained` becomes true. */
+  readonly onDrained?: () => void
+}
+
+/**
+ * The reads, or the writes, of one client in an open loop. Each has its own window, so that blocked writes do
+ * not hold the reads back.
+ */
+interface Lane {
+  readonly target: Target
+  readonly isWrite: boolean
+  readonly arrivals: Arrivals
+  /** The slots of the window that are free. */
+  readonly free: Slot[]
+}
+
+/** The state of one request in flight. It is reused, so that a request allocates nothing. */
+interface Slot {
+  readonly target: Target
+  /** Null in a closed loop. */
+  readonly lane: Lane | null
+  readonly done: Done
+  type: OperationType
+  isWrite: boolean
+  startedMs: number
+  /** During the read of a read-modify-write, the write that will follow it. */
+  update: WireOperation | null
+  isBusy: boolean
+  /** Whether this is the first request of a slot in a closed loop. */
+  isFirst: boolean
+}
+
+export class SliceLoad {
+  readonly #load: Load
+  readonly #targets: readonly Target[]
+  readonly #clock: LoadClock
+  readonly #options: LoadOptions
+  readonly #stream: OperationStream
+  readonly #tally: Tally
+  readonly #slots: Slot[] = []
+  readonly #lanes: Lane[] = []
+  #phase: 'lead-in' | 'first-answers' | 'measuring' | 'draining' | 'drained' = 'lead-in'
+  #inFlight = 0
+  #firstInFlight = 0
+  #answeredMs = 0
+  /** The number of requests that have succeeded, also before and after the measurement. */
+  succeeded = 0
+  firstError: string | null = null
+
+  /** @param targets - one for each client. They get equal shares of the load. */
+  constructor(load: Load, targets: readonly Target[], clock: LoadClock, options: LoadOptions = {}) {
+    this.#load = load
+    this.#targets = targets
+    this.#clock = clock
+    this.#options = options
+    this.#stream = options.stream ?? new OperationStream(load.workload, new Rng(load.seed))
+    this.#tally = new Tally({ ...load, isOpen: load.loop.type === 'open' })
+  }
+
+  start(): void {
+    const { loop, leadInMs, hasTimeline } = this.#load
+    if (loop.type === 'closed') this.#addSlots(loop.outstanding)
+    else this.#addLanes(loop)
+    const nowMs = this.#clock.now()
+    if (loop.type === 'closed') for (const slot of this.#slots) this.#issue(slot, this.#stream.next(), nowMs)
+    if (loop.type === 'open' || hasTimeline) {
+      this.#tally.beginAt(nowMs + leadInMs)
+      this.#clock.after(leadInMs, () => this.#begin())
+      return
+    }
+    // The first requests of a closed loop all start together, so the lead-in lasts until they have ended.
+    this.#clock.after(leadInMs, () => {
+      this.#phase = 'first-answers'
+      if (this.#firstInFlight === 0) this.#beginNow()
+      else this.#clock.after(FIRST_ANSWERS_MS_MAX, () => this.#beginNow())
+    })
+  }
+
+  /**
+   * When the next request of an open loop is due, or infinity if none is left. The caller calls `issueDue`
+   * then.
+   */
+  get nextDueMs(): number {
+    let dueMs = Number.POSITIVE_INFINITY
+    for (const { arrivals, free } of this.#lanes) {
+      // A full window may have room again at any time, so its caller looks again soon.
+      const atMs = free.length > 0 ? arrivals.dueMs : Math.max(arrivals.dueMs, this.#clock.now() + 0.1)
+      if (arrivals.dueMs < this.#tally.endMs) dueMs = Math.min(dueMs, atMs)
+    }
+    return dueMs
+  }
+
+  /** Sends the requests of an open loop that are due, as far as their windows have room. */
+  issueDue(): void {
+    const nowMs = this.#clock.now()
+    for (const lane of this.#lanes) this.#issueDueIn(lane, nowMs)
+  }
+
+  /** Whether the measurement is over, and all requests have ended or have been given up. */
+  get isDrained(): boolean {
+    return this.#phase === 'drained'
+  }
+
+  /** The requests that have no answer yet. */
+  get inFlight(): number {
+    return this.#inFlight
+  }
+
+  /** Ends the load, if it has not ended by itself, and returns its figures. */
+  finish(): SliceFigures {
+    this.#giveUp()
+    return this.#tally.figures()
+  }
+
+  #addSlots(outstanding: number): void {
+    const clients = this.#targets.length
+    for (const [i, target] of this.#targets.entries())
+      for (let slot = i; slot < outstanding; slot += clients) this.#newSlot(target, null)
+    this.#firstInFlight = outstanding
+  }
+
+  #addLanes(loop: Loop & { type: 'open' }): void {
+    const { workload, seed } = this.#load
+    const clients = this.#targets.length
+    const rng = new Rng(seed).fork('arrivals')
+    const startMs = this.#clock.now()
+    for (const isWrite of [false, true]) {
+      const share = isWrite ? 1 - readShare(workload) : readShare(workload)
+      if (share <= 0) continue
+      const fitting = isWrite ? WRITTEN_BYTES_MAX / workload.valueBytes : loop.outstandingMax
+      const window = Math.ceil(Math.min(loop.outstandingMax / clients, fitting))
+      const perSecond = (loop.perSecond * share) / clients
+      for (const [i, target] of this.#targets.entries()) {
+        const arrivals = new Arrivals({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
+        const lane: Lane = { target, isWrite, arrivals, free: [] }
+        for (let slot = 0; slot < window; slot++) lane.free.push(this.#newSlot(target, lane))
+        this.#lanes.push(lane)
+      }
+    }
+  }
+
+  #newSlot(target: Target, lane: Lane | null): Slot {
+    const slot: Slot = {
+      target,
+      lane,
+      done: (error) => this.#onDone(slot, error),
+      type: 'read',
+      isWrite: false,
+      startedMs: 0,
+      update: null,
+      isBusy: false,
+      isFirst: lane === null,
+    }
+    this.#slots.push(slot)
+    return slot
+  }
+
+  #issueDueIn({ arrivals, free, isWrite }: Lane, nowMs: number): void {
+    while (arrivals.dueMs <= nowMs && arrivals.dueMs < this.#tally.endMs) {
+      const slot = free.pop()
+      if (slot === undefined) return
+      this.#issue(slot, this.#stream.nextOfKind(isWrite), arrivals.take())
+    }
+  }
+
+  #issue(slot: Slot, operation: Operation, startedMs: number): void {
+    slot.type = operation.type
+    slot.isWrite = operation.type !== 'read' && operation.type !== 'scan'
+    slot.startedMs = startedMs
+    slot.isBusy = true
+    this.#inFlight++
+    if (operation.type !== 'read-modify-write') return slot.target.submit(operation, slot.done)
+    const { key, value } = operation
+    slot.update = { type: 'update', key, value }
+    slot.target.submit({ type: 'read', key }, slot.done)
+  }
+
+  #onDone(slot: Slot, error: string | null): void {
+    if (this.#phase === 'drained') return
+    const { update, lane } = slot
+    slot.update = null
+    if (update !== null && error === null) return slot.target.submit(update, slot.done)
+    const nowMs = this.#clock.now()
+    this.#count(slot, error, nowMs)
+    if (lane !== null) {
+      lane.free.push(slot)
+      this.#issueDueIn(lane, nowMs)
+    } else if (error === null) this.#goOn(slot, nowMs)
+    else this.#clock.after(AFTER_ERROR_MS, () => this.#goOn(slot, this.#clock.now()))
+    if (this.#phase === 'draining') this.#endIfAnswered()
+  }
+
+  #count(slot: Slot, error: string | null, nowMs: number): void {
+    slot.isBusy = false
+    this.#inFlight--
+    this.#answeredMs = nowMs
+    if (error === null) {
+      this.succeeded++
+      this.#tally.succeeded(slot, nowMs)
+      if (slot.type === 'insert') this.#stream.inserted()
+    } else {
+      this.firstError ??= error
+      this.#tally.failed(slot, nowMs)
+    }
+    if (!slot.isFirst) return
+    slot.isFirst = false
+    if (--this.#firstInFlight === 0) this.#beginNow(nowMs)
+  }
+
+  #goOn(slot: Slot, nowMs: number): void {
+    if (nowMs < this.#tally.endMs && this.#phase !== 'drained') this.#issue(slot, this.#stream.next(), nowMs)
+  }
+
+  #beginNow(nowMs = this.#clock.now()): void {
+    if (this.#phase !== 'first-answers') return
+    this.#tally.beginAt(nowMs)
+    this.#begin()
+  }
+
+  #begin(): void {
+    this.#phase = 'measuring'
+    this.#options.onBegin?.()
+    this.#clock.after(Math.max(0, this.#tally.endMs - this.#clock.now()), () => this.#end())
+  }
+
+  #end(): void {
+    if (this.#phase === 'drained') return
+    this.#phase = 'draining'
+    this.#options.onEnd?.()
+    this.#answeredMs = this.#clock.now()
+    this.issueDue()
+    this.#clock.after(CATCH_UP_MS, () => {
+      this.#countUnsent()
+      this.#endIfAnswered()
+    })
+    this.#watchSilence()
+    this.#endIfAnswered()
+  }
+
+  #watchSilence(): void {
+    const leftMs = this.#answeredMs + SILENCE_MS + this.#load.leadInMs - this.#clock.now()
+    if (leftMs < 1) this.#giveUp()
+    else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchSilence())
+  }
+
+  #endIfAnswered(): void {
+    if (this.#inFlight === 0 && this.nextDueMs === Number.POSITIVE_INFINITY) this.#giveUp()
+  }
+
+  #countUnsent(): void {
+    const nowMs = this.#clock.now()
+    for (const { arrivals, isWrite } of this.#lanes)
+      while (arrivals.dueMs < this.#tally.endMs) {
+        const startedMs = arrivals.take()
+        if (startedMs <= nowMs) this.#tally.unanswered({ isWrite, startedMs }, nowMs)
+      }
+  }
+
+  #giveUp(): void {
+    if (this.#phase === 'drained') return
+    this.#phase = 'drained'
+    this.#countUnsent()
+    const nowMs = this.#clock.now()
+    for (const slot of this.#slots) if (slot.isBusy) this.#tally.unanswered(slot, nowMs)
+    this.#options.onDrained?.()
+  }
+}

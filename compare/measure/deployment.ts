@@ -1,0 +1,167 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { slowDown } from '../../sim/local-cluster/slow-down.ts'
+import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
+import type { Contender } from '../experiment/contenders.ts'
+import type { Point } from '../experiment/experiment.ts'
+import type { Fault } from '../experiment/faults.ts'
+import { clientName, linkOf, type Network, replicaName } from '../experiment/network.ts'
+import { memberChange } from '../load/member-change.ts'
+import type { TargetSpec } from '../load/target.ts'
+import type { WorkloadSpec } from '../load/task.ts'
+import { threadCpuUsOf } from '../process-cpu.ts'
+import type { RunningSystem } from '../systems/system.ts'
+
+const PLAIN: Network = { links: [], bandwidths: {}, sites: {} }
+/** A system that has lost a member without a fault gets this long to become whole again. */
+const WHOLE_MS = 15_000
+const LOOK_EVERY_MS = 100
+/** A system has settled when its servers together use less than this share of a core. */
+const SETTLED_SHARE = 0.3
+const SETTLE_STEP_MS = 20
+const SETTLE_MS_MAX = 500
+
+/**
+ * A running system, with the state that an experiment gives it: positions, links, quota, records and faults.
+ */
+export class Deployment {
+  readonly system: RunningSystem
+  readonly #signal: AbortSignal
+  /** The servers that are `n1`, `n2`, ... now. */
+  #members: readonly string[] = []
+  #network = PLAIN
+  #quota: CpuQuota | null = null
+  #cpuPercent: number | null = null
+  readonly #slowed = new Map<number, () => void>()
+  /** The last known CPU time of each server. A server that was killed keeps it. */
+  readonly #cpuUs = new Map<string, number>()
+  /** The records that the system holds. */
+  records: Pick<WorkloadSpec, 'recordCount' | 'valueBytes'> | null = null
+  isStopped = false
+
+  constructor(system: RunningSystem, signal: AbortSignal) {
+    this.system = system
+    this.#signal = signal
+  }
+
+  /**
+   * Waits until the system has all its members, and names them by their positions.
+   *
+   * @throws if it does not become whole.
+   */
+  async findPositions(): Promise<void> {
+    const { replicas } = this.system.record
+    for (const endMs = performance.now() + WHOLE_MS; ; await sleep(LOOK_EVERY_MS)) {
+      this.#signal.throwIfAborted()
+      this.#members = await this.system.members().catch(() => [])
+      if (this.#members.length >= replicas) break
+      if (performance.now() > endMs)
+        throw new Error(`only ${this.#members.length} of its ${replicas} replicas serve, without any fault`)
+    }
+    await this.system.links?.setNetwork(this.#network, this.#members)
+  }
+
+  /** Describes how the members differ from their positions. Returns null if they do not. */
+  async change(): Promise<string | null> {
+    return memberChange(this.#members, await this.system.members().catch(() => []))
+  }
+
+  /** Applies the links and the CPU quota of a point. With null, it removes them. */
+  async setConditions(point: Point | null): Promise<void> {
+    const cpuPercent = point?.cpuPercent ?? null
+    if (cpuPercent === null) this.#liftQuota()
+    else if (cpuPercent !== this.#cpuPercent) {
+      this.#quota ??= openCpuQuota()
+      for (const { name, pid } of this.system.servers) this.#quota.limit(name, pid, cpuPercent)
+    }
+    this.#cpuPercent = cpuPercent
+    this.#network = point?.network ?? PLAIN
+    await this.system.links?.setNetwork(this.#network, this.#members)
+  }
+
+  /** Describes how each client of a point reaches the system. */
+  clients(contender: Contender, point: Point): TargetSpec[] {
+    const members = this.#members
+    return Array.from({ length: point.clients }, (_, client) => {
+      const { positions, seeksFastest } = routeOf(point, client)
+      return this.system.target({
+        name: clientName(client),
+        members,
+        near: members.filter((_, position) => positions.includes(position)),
+        seeksFastest,
+        ...(contender.kind === 'catenary' && { reading: contender }),
+      })
+    })
+  }
+
+  /** Returns the CPU time of each replica so far, `n1` first, or null if it is unknown. */
+  cpuUs(): number[] | null {
+    for (const { name, pid } of this.system.servers) {
+      const us = threadCpuUsOf(pid)
+      if (us !== null) this.#cpuUs.set(name, us)
+    }
+    const known = this.#members.flatMap((server) => this.#cpuUs.get(server) ?? [])
+    return known.length === this.#members.length ? known : null
+  }
+
+  /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
+  async settle(): Promise<void> {
+    const total = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
+    let before = total()
+    for (const endMs = before.atMs + SETTLE_MS_MAX; before.us !== undefined && before.atMs < endMs; ) {
+      await sleep(SETTLE_STEP_MS)
+      const after = total()
+      if ((after.us ?? 0) - before.us < SETTLED_SHARE * 1000 * (after.atMs - before.atMs)) return
+      before = after
+    }
+  }
+
+  /** @throws if the replica's process has exited. */
+  inflict(fault: Fault): void {
+    const pid = this.system.servers.find(({ name }) => name === this.#members[fault.replica])?.pid ?? 0
+    if (pid <= 0) throw new Error(`${replicaName(fault.replica)} has no process`)
+    this.#slowed.get(pid)?.()
+    this.#slowed.delete(pid)
+    if (fault.type === 'slow') return void this.#slowed.set(pid, slowDown(pid, fault))
+    this.cpuUs()
+    process.kill(pid, 'SIGKILL')
+  }
+
+  /**
+   * Lets the processes run freely again. It is synchronous, so that it can be called when the program exits.
+   */
+  release(): void {
+    for (const resume of this.#slowed.values()) resume()
+    this.#slowed.clear()
+    this.#liftQuota()
+  }
+
+  async stop(): Promise<void> {
+    if (this.isStopped) return
+    this.isStopped = true
+    this.release()
+    await this.system.stop()
+  }
+
+  #liftQuota(): void {
+    this.#quota?.close()
+    this.#quota = null
+  }
+}
+
+/**
+ * Returns the positions of the replicas that get a client's requests. A client whose site has replicas keeps
+ * to those, as one that was given its site does.
+ */
+function routeOf({ route, replicas, network }: Point, client: number) {
+  if (route === 'own') return { positions: [client % replicas], seeksFastest: false }
+  const all = Array.from({ length: replicas }, (_, position) => position)
+  const site = network.sites[clientName(client)]
+  const inSite = all.filter((position) => site !== undefined && network.sites[replicaName(position)] === site)
+  const candidates = inSite.length > 0 ? inSite : all
+  if (route === 'spread') return { positions: candidates, seeksFastest: false }
+  const delayTo = (position: number) =>
+    linkOf(network, { from: clientName(client), to: replicaName(position) }).delayMs
+  const lowest = Math.min(...candidates.map(delayTo))
+  const positions = candidates.filter((position) => delayTo(position) === lowest)
+  return { positions, seeksFastest: candidates.length === replicas }
+}

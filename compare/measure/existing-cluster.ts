@@ -1,0 +1,172 @@
+/**
+ * Measures a cluster that somebody else runs. Two load generators take the places of contender and control.
+ */
+import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../client/client.ts'
+import { connect } from '../../client/connect.ts'
+import { isWanted } from '../../protocol/cluster.ts'
+import { CONTENDERS } from '../experiment/contenders.ts'
+import { type Description, DURABILITIES, type Settings } from '../experiment/description.ts'
+import type { Experiment } from '../experiment/experiment.ts'
+import { ExperimentError } from '../experiment/experiment-error.ts'
+import type { PlainConnectOptions } from '../load/target.ts'
+import type { Recorder } from '../results.ts'
+import { DURABILITY, membersOf, nativeTarget, OWN_CLIENT } from '../systems/catenary.ts'
+import type { RunningSystem, System } from '../systems/system.ts'
+import { keyName } from '../workload/fnv-hash.ts'
+
+/** How to reach a cluster that runs already: the options of the client's `connect`. */
+export type ExistingCluster = PlainConnectOptions
+
+/** The settings that need processes of our own. */
+const OF_OWN_PROCESSES = ['cpu', 'delay', 'bandwidth', 'site', 'link', 'slow', 'kill'] as const
+const DELETES_AT_ONCE = 1000
+/**
+ * The writes of a load generator that was interrupted get this long to arrive before the keys are deleted.
+ */
+const LAST_WRITES_MS = 300
+const STATUS_MS = 3000
+
+/**
+ * Returns the description with the protocol, replicas, chains and durability that the cluster has.
+ *
+ * @throws {ExperimentError} the cluster cannot be reached, or a setting cannot apply to it.
+ */
+export async function descriptionFor(
+  cluster: ExistingCluster,
+  description: Description,
+): Promise<Description> {
+  refuseOwnProcesses(description)
+  const client = await reach(cluster)
+  try {
+    return fitted(description, await factsOf(client))
+  } finally {
+    await client.close()
+  }
+}
+
+/**
+ * Lets `work` measure the cluster under a prefix that no other key has, and then deletes the keys.
+ *
+ * @throws {ExperimentError} the cluster cannot be reached, or is not the one that the experiment describes.
+ */
+export async function withExistingCluster(
+  cluster: ExistingCluster,
+  { experiment, recorder }: { readonly experiment: Experiment; readonly recorder: Recorder },
+  work: (system: System) => Promise<void>,
+): Promise<void> {
+  refuseOwnProcesses(experiment.description)
+  const client = await reach(cluster)
+  try {
+    const facts = await factsOf(client)
+    const protocols = experiment.contenders.map(({ name }) => name)
+    fitted({ ...experiment.description, protocols }, facts)
+    const prefix = `catenary-compare/${randomBytes(4).toString('hex')}/`
+    const start = async () => running(client, facts, { connect: cluster, prefix })
+    try {
+      await work({ refusal: () => null, missing: async () => null, start })
+    } finally {
+      await deleteKeys(client, prefix, experiment).catch(({ message }: Error) => {
+        const what = `its keys could not be deleted; they begin with ${prefix} (${message})`
+        recorder.problem({ contender: protocols[0] ?? '', what })
+      })
+    }
+  } finally {
+    await client.close()
+  }
+}
+
+function reach(cluster: ExistingCluster): Promise<Client> {
+  return connect(cluster).catch(({ message }: Error) => {
+    throw new ExperimentError(`servers: ${message}`)
+  })
+}
+
+function refuseOwnProcesses(description: Description): void {
+  const refuse = (what: string, why: string) => {
+    throw new ExperimentError(`${what}: with --servers the cluster runs already, so ${why}`)
+  }
+  if (description.simulate) refuse('simulate', 'it cannot be simulated')
+  for (const settings of [description, ...(description.cases ?? [])]) {
+    const name = OF_OWN_PROCESSES.find((one) => settings[one] !== undefined)
+    if (name !== undefined) refuse(name, 'its machines and links are as they are; leave this out')
+    if (settings.route === 'own') refuse('route', 'no replica is a client’s own; use spread or nearest')
+  }
+}
+
+type Facts = Awaited<ReturnType<typeof factsOf>>
+
+async function factsOf(client: Client) {
+  const answers = await client.status({ timeoutMs: STATUS_MS })
+  const status = answers.find((answer) => answer.status?.cluster != null)?.status
+  if (status?.cluster == null) {
+    const why = answers.find(({ error }) => error !== null)?.error?.message ?? 'none has joined it yet'
+    throw new ExperimentError(`servers: no server tells the settings of its cluster: ${why}`)
+  }
+  const { cluster, configurations, version = 'unknown' } = status
+  const chains = configurations.filter(({ chain, removed }) => !removed && isWanted(cluster, chain))
+  return {
+    version,
+    replication: cluster.replication,
+    replicas: Math.min(...chains.map(({ members }) => members.filter(({ serving }) => serving).length)),
+    chains: chains.length,
+    durability: DURABILITIES.find((name) => DURABILITY[name].store === cluster.durability) ?? 'durable',
+  }
+}
+
+function fitted(description: Description, facts: Facts): Description {
+  const { replication, replicas, chains, durability } = facts
+  const fitting = CONTENDERS.filter(
+    (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
+  ).map(({ name }) => name)
+  const { protocols = [replication] } = description
+  const other = protocols.find((name) => !fitting.includes(name))
+  if (other !== undefined)
+    throw new ExperimentError(
+      `protocols: the cluster runs ${replication}, so it can be ${fitting.join(' or ')}, but not ${other}`,
+    )
+  const all: readonly Settings[] = [description, ...(description.cases ?? [])]
+  for (const name of ['replicas', 'chains', 'durability'] as const)
+    if (
+      all.some((settings) => settings[name] !== undefined && String(settings[name]) !== String(facts[name]))
+    )
+      throw new ExperimentError(`${name}: the cluster has ${facts[name]}, and is not changed; leave this out`)
+  return { ...description, protocols, replicas, chains, durability }
+}
+
+function running(client: Client, facts: Facts, way: Parameters<typeof nativeTarget>[0]): RunningSystem {
+  const { version, replicas, replication, durability } = facts
+  const { says, store } = DURABILITY[durability]
+  const flags = [
+    `--replication ${replication}`,
+    `--durability ${store}`,
+    'all else as its operator has set it',
+  ]
+  return {
+    record: { kind: 'catenary', version, replicas, durability: says, flags, client: OWN_CLIENT },
+    servers: [],
+    members: async () =>
+      membersOf((await client.status({ timeoutMs: STATUS_MS })).map(({ status }) => status)),
+    target: (place) => nativeTarget(way, { ...place, near: place.members }),
+    stop: async () => {},
+  }
+}
+
+/**
+ * Deletes the records by their names, because not every protocol can scan. Inserted records follow the
+ * initial ones in the order of their numbers, so they end where a whole batch is missing.
+ */
+async function deleteKeys(client: Client, prefix: string, { points }: Experiment): Promise<void> {
+  await sleep(LAST_WRITES_MS)
+  const initial = Math.max(...points.map(({ workload }) => workload.recordCount))
+  for (let first = 0; ; ) {
+    const count = first < initial ? Math.min(DELETES_AT_ONCE, initial - first) : DELETES_AT_ONCE
+    const all = Array.from({ length: count }, (_, i) => prefix + keyName(first + i))
+    const found = first < initial ? null : await Promise.all(all.map((key) => client.get(key)))
+    const keys = all.filter((_, i) => found?.[i] !== null)
+    if (keys.length === 0) return
+    await Promise.all(keys.map((key) => client.delete(key)))
+    first += count
+  }
+}

@@ -1,0 +1,100 @@
+/** Decides which systems run side by side, and at which points they are measured before they are stopped. */
+import type { Contender } from '../experiment/contenders.ts'
+import type { Experiment, Point } from '../experiment/experiment.ts'
+import { isPlain } from '../experiment/network.ts'
+
+/** One line of the results. Each side has a load generator of its own. */
+export interface Side {
+  readonly contender: Contender
+  readonly isControl: boolean
+  readonly points: readonly Point[]
+}
+
+/** Systems that are started together, and stopped together. */
+export interface Stage {
+  readonly start: number
+  /** The points in the order of their measurement. Only the last one can have faults. */
+  readonly points: readonly Point[]
+  /** For each running system, the sides that use it. */
+  readonly clusters: readonly (readonly Side[])[]
+}
+
+/**
+ * Returns the stages of an experiment in order. All stages of one start come before the next start, so that a
+ * run that is interrupted has measured every point.
+ *
+ * @param canDo - whether a contender can be measured at a point.
+ */
+export function planOf(
+  experiment: Experiment,
+  canDo: (contender: Contender, point: Point) => boolean,
+): Stage[] {
+  const groups = groupsOf(experiment)
+  const stages = Array.from({ length: experiment.starts }, (_, start) =>
+    groups.flatMap((group) => {
+      const calm = group.filter(({ faults }) => faults.length === 0)
+      const [first, ...further] = group.filter(({ faults }) => faults.length > 0)
+      // A system changes while it runs, so every second start takes the points backwards.
+      const ordered = start % 2 === 0 ? calm : calm.reverse()
+      return [first === undefined ? ordered : [...ordered, first], ...further.map((point) => [point])].map(
+        (points) => ({ start, points, clusters: clustersOf(experiment.contenders, points, canDo) }),
+      )
+    }),
+  )
+  return stages.flat().filter(({ clusters }) => clusters.length > 0)
+}
+
+/**
+ * Groups the points that need the same cluster. The relay of shaped links costs time, so a case without such
+ * links does not share a cluster that has one.
+ */
+function groupsOf({ cases }: Experiment): Point[][] {
+  return groupedBy(
+    cases.flatMap(({ points }) => {
+      const isRelayed = points.some(({ network }) => !isPlain(network))
+      return points.map((point) => ({ point, isRelayed }))
+    }),
+    ({ point, isRelayed }) => `${point.replicas} ${point.chains} ${point.durability} ${isRelayed}`,
+  ).map((group) => group.map(({ point }) => point))
+}
+
+/** Contenders that differ only in how they read share a cluster, unless a fault damages it. */
+function clustersOf(
+  contenders: readonly Contender[],
+  points: readonly Point[],
+  canDo: (contender: Contender, point: Point) => boolean,
+): Side[][] {
+  const sides = contenders.map((contender) => ({
+    contender,
+    isControl: false,
+    points: points.filter((point) => canDo(contender, point)),
+  }))
+  const controls = sides.slice(0, 1).map((side) => ({ ...side, isControl: true }))
+  const mayShare = points.every(({ faults }) => faults.length === 0)
+  return groupedBy(
+    [...sides, ...controls].filter((side) => side.points.length > 0),
+    ({ contender, isControl }) =>
+      mayShare && !isControl && contender.kind === 'catenary'
+        ? `${contender.replication} ${contender.deployed}`
+        : `${contender.name} ${isControl}`,
+  )
+}
+
+function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): Item[][] {
+  const groups = new Map<string, Item[]>()
+  for (const item of items) groups.set(keyOf(item), [...(groups.get(keyOf(item)) ?? []), item])
+  return [...groups.values()]
+}
+
+export const roundsAt = ({ rounds }: Experiment, { faults }: Point): number =>
+  faults.length > 0 ? 1 : rounds
+
+/**
+ * Returns the order of the sides in a round. It rotates, and every second round goes backwards, so that no
+ * side is always the first, and none always follows the same one.
+ */
+export function inTurn<Item>(sides: readonly Item[], round: number): Item[] {
+  const first = round % Math.max(1, sides.length)
+  const rotated = [...sides.slice(first), ...sides.slice(0, first)]
+  return round % 2 === 0 ? rotated : [...rotated.slice(0, 1), ...rotated.slice(1).reverse()]
+}

@@ -1,0 +1,90 @@
+/**
+ * Estimates how much of a run's time has passed. Each step has a guessed duration, and the guesses for the
+ * steps to come are corrected by how long the steps of their kind have really taken.
+ */
+import type { Experiment, Point } from '../experiment/experiment.ts'
+import { loadOf } from '../load/load-of-point.ts'
+import type { Recorder } from '../results.ts'
+import { roundsAt, type Stage } from './plan.ts'
+
+export interface Step {
+  readonly kind: (typeof KINDS)[number]
+  readonly guessedMs: number
+}
+const KINDS = ['start', 'warm-up', 'slice'] as const
+
+const REPORT_EVERY_MS = 1000
+/** The guesses count as if steps of this duration had confirmed them. */
+const TRUST_MS = 1000
+
+/** The start of a stage includes the writing of its first records. */
+export const startStep = ({ clusters, points }: Stage): Step => ({
+  kind: 'start',
+  guessedMs: 1000 + clusters.length * 450 * (2 + (points[0]?.replicas ?? 0)),
+})
+
+export const warmUpStep = (ms: number): Step => ({ kind: 'warm-up', guessedMs: 1.1 * ms })
+
+export function sliceStep(point: Point): Step {
+  const { leadInMs, measureMs } = loadOf(point, 0)
+  return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + 60 }
+}
+
+function stepsOf(experiment: Experiment, stage: Stage): Step[] {
+  const ofSides = stage.clusters.flat().flatMap(({ points }) => [
+    warmUpStep(experiment.warmUpMs),
+    ...points.map((point) => {
+      const step = sliceStep(point)
+      return { ...step, guessedMs: step.guessedMs * roundsAt(experiment, point) }
+    }),
+  ])
+  return [startStep(stage), ...ofSides]
+}
+
+export class Progress {
+  readonly #recorder: Recorder
+  readonly #beganMs = performance.now()
+  /** The steps of each stage that has not ended. */
+  readonly #stages: Step[][]
+  readonly #past = KINDS.map((kind) => ({ kind, guessedMs: TRUST_MS, tookMs: TRUST_MS, inStageMs: 0 }))
+
+  constructor(experiment: Experiment, stages: readonly Stage[], recorder: Recorder) {
+    this.#recorder = recorder
+    this.#stages = stages.map((stage) => stepsOf(experiment, stage))
+  }
+
+  async during<Result>(step: Step, doing: string, work: () => Promise<Result>): Promise<Result> {
+    const beganMs = performance.now()
+    const report = () => this.#report(doing, step, performance.now() - beganMs)
+    const timer = setInterval(report, REPORT_EVERY_MS)
+    report()
+    try {
+      return await work()
+    } finally {
+      clearInterval(timer)
+      for (const past of this.#past.filter(({ kind }) => kind === step.kind)) {
+        past.guessedMs += step.guessedMs
+        past.inStageMs += step.guessedMs
+        past.tookMs += performance.now() - beganMs
+      }
+    }
+  }
+
+  /** Forgets the steps of the stage, including those that were left out because a system failed. */
+  endStage(): void {
+    this.#stages.shift()
+    for (const past of this.#past) past.inStageMs = 0
+  }
+
+  #report(doing: string, current: Step, currentMs: number): void {
+    let leftMs = 0
+    for (const { kind, guessedMs, tookMs, inStageMs } of this.#past) {
+      const steps = this.#stages.flat().filter((step) => step.kind === kind)
+      const factor = tookMs / guessedMs
+      leftMs += factor * (steps.reduce((sum, step) => sum + step.guessedMs, 0) - inStageMs)
+      if (kind === current.kind) leftMs -= Math.min(currentMs, factor * current.guessedMs)
+    }
+    const passedMs = performance.now() - this.#beganMs
+    this.#recorder.progress(passedMs / (passedMs + Math.max(1, leftMs)), doing)
+  }
+}

@@ -1,0 +1,226 @@
+/** Starts the systems of one stage, warms them up, lets them alternate in slices, and stops them. */
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Contender } from '../experiment/contenders.ts'
+import type { Experiment, Point } from '../experiment/experiment.ts'
+import { clientName, isPlain } from '../experiment/network.ts'
+import type { LoadGenerator } from '../load/load-generator.ts'
+import { loadOf } from '../load/load-of-point.ts'
+import type { WorkloadSpec } from '../load/task.ts'
+import type { Recorder } from '../results.ts'
+import type { System } from '../systems/system.ts'
+import { Deployment } from './deployment.ts'
+import { inTurn, roundsAt, type Side, type Stage } from './plan.ts'
+import { type Progress, sliceStep, startStep, warmUpStep } from './progress.ts'
+import { type RunningSide, takeSlice } from './take-slice.ts'
+import { warmUpLoads } from './warm-up.ts'
+
+/** What all stages of a run share. */
+export interface Run {
+  readonly experiment: Experiment
+  readonly directory: string
+  readonly recorder: Recorder
+  readonly signal: AbortSignal
+  systemOf(contender: Contender): System
+  startGenerator(): LoadGenerator
+}
+
+type LiveSide = Side & RunningSide
+
+/**
+ * A start mostly computes and sometimes waits. More starts at once would make servers miss their timeouts.
+ */
+const STARTS_AT_ONCE = 3
+/** The first slice at a point has a longer lead-in, in which the clients connect and learn the latencies. */
+const FIRST_LEAD_IN_MS = 100
+
+/** @throws the signal's reason. A system that fails becomes a problem in the results. */
+export function runStage(run: Run, stage: Stage, progress: Progress): Promise<void> {
+  return new StageRun(run, stage, progress).run()
+}
+
+class StageRun {
+  readonly #run: Run
+  readonly #stage: Stage
+  readonly #progress: Progress
+  readonly #directory: string
+  readonly #clusters: LiveSide[][] = []
+
+  constructor(run: Run, stage: Stage, progress: Progress) {
+    this.#run = run
+    this.#stage = stage
+    this.#progress = progress
+    mkdirSync(run.directory, { recursive: true })
+    this.#directory = mkdtempSync(join(run.directory, 'stage-'))
+  }
+
+  async run(): Promise<void> {
+    const { signal } = this.#run
+    const interrupt = () => {
+      for (const { generator } of this.#clusters.flat()) void generator.end()
+    }
+    // The processes end by themselves when this one exits, but their groups and files would stay.
+    const leaveNothing = () => {
+      for (const { deployment } of this.#clusters.flat()) deployment.release()
+      rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 })
+    }
+    signal.addEventListener('abort', interrupt)
+    process.on('exit', leaveNothing)
+    try {
+      await this.#progress.during(startStep(this.#stage), this.#doing('starting'), () => this.#startAll())
+      this.#run.signal.throwIfAborted()
+      await this.#warmUp()
+      for (const point of this.#stage.points) await this.#measureAt(point)
+    } finally {
+      await Promise.all(this.#clusters.flat().map((side) => this.#stop(side)))
+      signal.removeEventListener('abort', interrupt)
+      process.off('exit', leaveNothing)
+      leaveNothing()
+    }
+  }
+
+  /** The sides whose systems are running, in the order of the plan. */
+  get #sides(): LiveSide[] {
+    return this.#clusters.flat().filter(({ deployment }) => !deployment.isStopped)
+  }
+
+  #doing(what: string): string {
+    return `start ${this.#stage.start + 1} of ${this.#run.experiment.starts}: ${what}`
+  }
+
+  async #startAll(): Promise<void> {
+    const waiting = inTurn([...this.#stage.clusters.entries()], this.#stage.start)
+    const starter = async () => {
+      for (
+        let next = waiting.shift();
+        next !== undefined && !this.#run.signal.aborted;
+        next = waiting.shift()
+      )
+        await this.#start(...next)
+    }
+    await Promise.all(Array.from({ length: STARTS_AT_ONCE }, starter))
+    for (const side of this.#sides)
+      await this.#attempt(side, async () => {
+        await side.deployment.findPositions()
+        const [point] = side.points
+        const [load] = warmUpLoads(side.points, 1)
+        if (point !== undefined && load !== undefined) await this.#fill(side, point, load.workload)
+      })
+  }
+
+  async #start(index: number, sides: readonly Side[]): Promise<void> {
+    const { recorder, signal, systemOf, startGenerator } = this.#run
+    const [{ contender, points = [] } = {}] = sides
+    const [point] = points
+    if (contender === undefined || point === undefined) return
+    const directory = join(this.#directory, String(index))
+    const clients = Array.from({ length: Math.max(...points.map((one) => one.clients)) }, (_, i) =>
+      clientName(i),
+    )
+    const isRelayed = points.some(({ network }) => !isPlain(network))
+    const { durability, replicas, chains } = point
+    try {
+      mkdirSync(directory)
+      const options = { directory, durability, replicas, chains, signal }
+      const system = await systemOf(contender).start({
+        ...options,
+        ...(isRelayed && { relayedClients: clients }),
+      })
+      const deployment = new Deployment(system, signal)
+      this.#clusters[index] = sides.map((side) => ({ ...side, deployment, generator: startGenerator() }))
+      for (const { contender: named } of sides)
+        recorder.system({ ...system.record, id: named.name, title: named.title })
+    } catch (error) {
+      this.#report(sides, 'did not start', error)
+    }
+  }
+
+  /** Writes the records of a workload, unless the system has them. Catenary needs none for mere writes. */
+  async #fill(side: LiveSide, point: Point, workload: WorkloadSpec): Promise<void> {
+    const { deployment, contender } = side
+    const { records } = deployment
+    const isSameSize = records?.valueBytes === workload.valueBytes
+    if (isSameSize && records.recordCount >= workload.recordCount) return
+    const onlyWrites = Object.keys(workload.shares).every((type) => type === 'update')
+    if (!isSameSize) deployment.records = null
+    if (onlyWrites && contender.kind === 'catenary') return
+    await deployment.setConditions(null)
+    await side.generator.fill(deployment.clients(contender, point), workload)
+    deployment.records = workload
+  }
+
+  async #warmUp(): Promise<void> {
+    const { warmUpMs } = this.#run.experiment
+    const turns = this.#sides.flatMap((side) =>
+      warmUpLoads(side.points, warmUpMs).map((load, turn) => ({ side, load, turn })),
+    )
+    for (const { side, load } of turns.sort((a, b) => a.turn - b.turn)) {
+      const [point] = side.points
+      if (point === undefined) continue
+      await this.#attempt(side, () =>
+        this.#progress.during(warmUpStep(load.measureMs), this.#doing('warming up'), () =>
+          side.generator.run(side.deployment.clients(side.contender, point), load),
+        ),
+      )
+    }
+  }
+
+  async #measureAt(point: Point): Promise<void> {
+    const { experiment, recorder } = this.#run
+    const { start } = this.#stage
+    const index = experiment.points.indexOf(point)
+    const sides = this.#sides.filter(({ points }) => points.includes(point))
+    for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
+    for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
+    const rounds = roundsAt(experiment, point)
+    for (let round = 0; round < rounds; round++) {
+      const usual = loadOf(point, experiment.seed + start * rounds + round)
+      const load = round > 0 ? usual : { ...usual, leadInMs: usual.leadInMs + FIRST_LEAD_IN_MS }
+      for (const side of inTurn(sides, (start + index) * rounds + round)) {
+        const { contender, isControl } = side
+        const doing = this.#doing(`point ${index + 1} of ${experiment.points.length}, ${contender.name}`)
+        await this.#attempt(side, async () => {
+          const measured = await this.#progress.during(sliceStep(point), doing, () =>
+            takeSlice(side, point, load),
+          )
+          this.#run.signal.throwIfAborted()
+          recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measured })
+        })
+        // The repair of a damaged system would take CPU time from the other sides.
+        if (point.faults.length > 0) await this.#stop(side)
+      }
+    }
+  }
+
+  /** Does something with a side. If that fails, its system is stopped, and the other sides go on. */
+  async #attempt(side: LiveSide, work: () => Promise<unknown>): Promise<void> {
+    const { signal } = this.#run
+    signal.throwIfAborted()
+    if (side.deployment.isStopped) return
+    try {
+      await work()
+    } catch (error) {
+      signal.throwIfAborted()
+      const sharing = this.#sides.filter(({ deployment }) => deployment === side.deployment)
+      this.#report(sharing, 'failed', error)
+      await Promise.all(sharing.map((one) => this.#stop(one)))
+    }
+  }
+
+  #report(sides: readonly Side[], how: string, error: unknown): void {
+    if (this.#run.signal.aborted) return
+    const { start, points } = this.#stage
+    const when = `in start ${start + 1} with ${points[0]?.replicas} replicas`
+    const why = error instanceof Error ? error.message : String(error)
+    for (const { contender, isControl } of sides)
+      this.#run.recorder.problem({
+        contender: contender.name,
+        what: `${isControl ? 'its control ' : ''}${how} ${when}: ${why}`,
+      })
+  }
+
+  async #stop({ generator, deployment }: LiveSide): Promise<void> {
+    await generator.end()
+    await deployment.stop()
+  }
+}

@@ -1,0 +1,71 @@
+/** What a store must offer to take part in an experiment on real processes. */
+import type { OurContender } from '../experiment/contenders.ts'
+import type { Point } from '../experiment/experiment.ts'
+import type { Network } from '../experiment/network.ts'
+import type { OperationType, TargetSpec } from '../load/target.ts'
+import type { SystemRecord } from '../results.ts'
+
+export interface System {
+  /** The operations that the system does not support. */
+  readonly lacks?: readonly OperationType[]
+  /** Says why the system cannot be measured at a point. Returns null if it can. */
+  refusal(point: Pick<Point, 'replicas' | 'chains' | 'durability' | 'network' | 'faults'>): string | null
+  /** Returns null if the system is installed and recent enough, and otherwise advice on how to install it. */
+  missing(): Promise<string | null>
+  /**
+   * @throws if the system is not ready in time. The error has the end of its log. Nothing is left running.
+   */
+  start(options: SystemOptions): Promise<RunningSystem>
+}
+
+export interface SystemOptions {
+  /** An empty directory for this system. The caller removes it. */
+  readonly directory: string
+  readonly durability: Point['durability']
+  readonly replicas: number
+  /** Default: 1. */
+  readonly chains?: number
+  /** The names of the clients, if links will be delayed or narrowed. The system then has `links`. */
+  readonly relayedClients?: readonly string[]
+  /** Ends the wait for the start early. */
+  readonly signal?: AbortSignal
+}
+
+export interface RunningSystem {
+  readonly record: Omit<SystemRecord, 'id' | 'title'>
+  /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
+  readonly servers: readonly { readonly name: string; readonly pid: number }[]
+  /**
+   * Returns the names of the servers that are members now, by position: the head, leader or primary first.
+   *
+   * @throws if the system has no leader at the moment.
+   */
+  members(): Promise<readonly string[]>
+  /** Describes how one client reaches the system. */
+  target(client: ClientPlace): TargetSpec
+  /** The relay that carries the system's connections, if it has one. */
+  readonly links?: {
+    readonly pid: number
+    setNetwork(network: Network, members: readonly string[]): Promise<void>
+  }
+  /** Lets the system replace slow members from now on, if it was started without that. */
+  demoteSlowMembers?(): Promise<void>
+  /** Ends all processes that were started, in any state. Never throws. */
+  stop(): Promise<void>
+}
+
+/** One client of an experiment. */
+export interface ClientPlace {
+  /** Its name in the experiment's network, such as `client1`. */
+  readonly name: string
+  /** The result of `members`. */
+  readonly members: readonly string[]
+  /**
+   * The servers among which it spreads the requests that any replica can take. This follows from the route.
+   */
+  readonly near: readonly string[]
+  /** Whether a client that measures latencies finds the fastest member by itself, in place of `near`. */
+  readonly seeksFastest?: boolean
+  /** How it reads, if the system has several ways. Default: strong reads at any replica. */
+  readonly reading?: Pick<OurContender, 'readsAt' | 'consistency'>
+}
