@@ -80,7 +80,8 @@ export const clusterShapeOptions = {
   replication: {
     choices: REPLICATIONS,
     default: 'craq' as const,
-    describe: 'For a new cluster: replication protocol. All but craq exist for comparison',
+    describe:
+      'For a new cluster: replication protocol. All but craq exist for comparison; abd-no-write-back is NOT linearizable',
   },
   durability: {
     choices: DURABILITIES,

@@ -32,6 +32,8 @@ export const INVARIANTS = {
   LeaderCompleteness: 'a committed entry is in the log of every later leader',
   StateMachineSafety: 'no two members apply different commands at one index',
   PromiseKept: 'a member of a quorum votes for nobody while a leader’s lease may rest on its promise',
+  SyncedAtMajority: 'an ABD operation ends only when a majority has synced its tag or a higher one',
+  OneValuePerTag: 'no two writes of a key in ABD have the same tag',
   EphemeralOwner: 'an ephemeral znode never outlives its session',
   WatchBeforeRead: 'a watch event reaches a client before any reply that reflects a later state',
   ZxidMonotone: 'a session never sees the tree go back',

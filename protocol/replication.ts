@@ -87,6 +87,15 @@ export const ALL_OPERATIONS: readonly Operation[] = [
  */
 const CHAIN_TICK_MS = 105
 
+const ABD = {
+  writers: 'any',
+  readers: 'any',
+  members: 'fixed',
+  operations: ['get', 'put', 'delete'],
+  // A query that waits for a slow member goes to the others at the next tick.
+  tickMs: 10,
+} as const
+
 /**
  * `craq` is the store's own protocol. The others exist for comparison, and use the same listeners, logs and
  * disks.
@@ -140,6 +149,8 @@ export const PROTOCOLS = {
     operations: ORDERED_OPERATIONS,
     tickMs: CHAIN_TICK_MS,
   },
+  abd: { summary: 'a majority quorum without a leader', ...ABD },
+  'abd-no-write-back': { summary: 'NOT linearizable: ABD whose reads never write back', ...ABD },
 } as const satisfies Record<string, ProtocolTraits>
 
 /** The name of a protocol, as in `--replication`. */

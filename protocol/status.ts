@@ -59,6 +59,9 @@ const replicaStatusSchema = v.object({
     versionQueryReads: optional(number),
     barriers: optional(number),
     barrierReads: optional(number),
+    /** ABD: the reads that ended after their query, and those that had to write back. */
+    oneRoundReads: optional(number),
+    writeBackReads: optional(number),
   }),
 
   // Only for replication protocols that put all writes into one ordered log.

@@ -1,8 +1,9 @@
 /** Maps each protocol listed in protocol/replication.ts to its implementation. */
 
 import type { Rng } from '../coordinator/raft/events.ts'
-import { hasFixedMembers, PROTOCOLS, type Replication } from '../protocol/replication.ts'
+import { hasFixedMembers, PROTOCOLS, type Replication, supports } from '../protocol/replication.ts'
 import type { HostOptions, ReplicaHost, ReplicationProtocol } from '../server/hosting/replica-host.ts'
+import { AbdHost } from './abd/host.ts'
 import { ChainHost } from './chain/host.ts'
 import { PrimaryBackupHost } from './primary-backup/host.ts'
 import { QuorumHost } from './quorum/quorum-host.ts'
@@ -21,10 +22,12 @@ const HOSTS: Record<Replication, (options: HostOptions, rngFor: RngFor) => Repli
   'raft-lease': quorumHost(true),
   'primary-backup': (options) => new PrimaryBackupHost(options),
   'primary-backup-local': (options) => new PrimaryBackupHost({ ...options, localReads: true }),
+  abd: (options) => new AbdHost({ ...options, writesBack: true }),
+  'abd-no-write-back': (options) => new AbdHost({ ...options, writesBack: false }),
 }
 
 export const protocolNamed = (name: Replication, rngFor: RngFor): ReplicationProtocol => ({
   ...PROTOCOLS[name],
   makeHost: (options) => HOSTS[name](options, rngFor),
-  ...(hasFixedMembers(name) && { holdsProgram }),
+  ...(hasFixedMembers(name) && supports(PROTOCOLS[name], 'call') && { holdsProgram }),
 })

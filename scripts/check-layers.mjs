@@ -62,6 +62,7 @@ const CORES = [
   'coordinator/znodes',
   'coordinator/manager',
   'client/core',
+  'replication/abd/core',
   'sim/checker',
 ]
 

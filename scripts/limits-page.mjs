@@ -42,6 +42,14 @@ const SECTIONS = {
     ['chain', 'retainedBytesMax', 'committed entries that stay in memory for successors and the changefeed'],
     ['server', 'OVERLAY_BYTES_MAX', 'changes that wait for the disk of the stores'],
   ],
+  'Each member of an ABD group (for comparison)': [
+    ['replication/abd', 'MEMBERS_MAX', 'members of the group'],
+    ['replication/abd', 'waitingMax', 'requests that wait; further ones are answered `OVERLOADED`'],
+    ['replication/abd', 'waitingBytesMax', 'the size of those requests'],
+    ['replication/abd', 'unsyncedBytesMax', 'writes that wait for the disk'],
+    ['replication/abd', 'inFlightBytesMax', 'unanswered requests to one other member'],
+    ['replication/abd', 'giveUpMs', 'the time for which an operation waits for a majority'],
+  ],
   Leases: [
     ['protocol', 'LEASE_MS', 'the shortest lease'],
     ['protocol', 'FAR_LEASE_MS_MAX', 'a lease where the coordinators are far'],

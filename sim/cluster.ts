@@ -9,6 +9,7 @@ import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
 import { isLeaderless, PROTOCOLS, type Replication } from '../protocol/replication.ts'
 import { PATHS } from '../runtime/cluster-znodes.ts'
+import { AbdGroups } from './abd-groups.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/edges.ts'
 import type { FurtherClient } from './client/further-client.ts'
 import { HistoryRecorder } from './client/history.ts'
@@ -116,6 +117,8 @@ const GROUPS: {
   chain: null,
   raft: QuorumGroups,
   'raft-lease': QuorumGroups,
+  abd: AbdGroups,
+  'abd-no-write-back': AbdGroups,
   'primary-backup': PrimaryBackupGroups,
   'primary-backup-local': PrimaryBackupGroups,
 }

@@ -23,7 +23,8 @@ const options = {
   chains: number('Chains that share the keys. Default: 2'),
   replication: {
     choices: REPLICATIONS,
-    describe: 'Replication protocol. Default: craq',
+    describe:
+      'Replication protocol; abd-no-write-back is NOT linearizable, and its seeds show that. Default: craq',
   },
   redis: {
     type: 'boolean',

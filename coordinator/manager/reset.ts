@@ -1,5 +1,6 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
+import { hasFixedMembers, isLeaderless } from '../../protocol/replication.ts'
 import { freeSlots } from './placement.ts'
 import { type ChainView, isLive, type ManagerView, namesOf, newestSeen } from './view.ts'
 
@@ -20,6 +21,9 @@ export function resetChain(
   const { config, reset } = chainView
   if (!reset) return { refused: `${chain}: no reset was ordered` }
   if (config?.removed) return { refused: `reset of ${chain}: the chain has been removed` }
+  // A group without a leader would go on with its old members beside the new one.
+  if (hasFixedMembers(view.options.replication) && isLeaderless(view.options.replication))
+    return { refused: `reset of ${chain}: the members of a quorum without a leader never change` }
   const seed = view.servers.get(reset.server)
   if (!seed) return { refused: `reset of ${chain}: ${reset.server} is not registered` }
   if (reset.incarnation !== null && reset.incarnation !== seed.incarnation) {

@@ -228,7 +228,14 @@ export class Registers {
    * Applies the records that the log had at the start, unless the store has them. Call it before any write.
    */
   restore(records: readonly RegisterRecord[]): void {
-    for (const record of records) if (record.number > this.#durable) this.#apply(decodeBatch(record))
+    const newer = records.filter(({ number }) => number > this.#durable)
+    if (newer[0] !== undefined && newer[0].number > this.#durable + 1) {
+      // The log was trimmed, and the store that had its older records is lost. The rest is no use without them.
+      this.#durable = newer.at(-1)?.number ?? 0
+      this.#taken = this.#durable
+      return this.clear()
+    }
+    for (const record of newer) this.#apply(decodeBatch(record))
     this.#taken = this.#durable
     this.#summary = this.#storedSummary ?? EMPTY_SUMMARY
   }

@@ -1,3 +1,4 @@
+import { ABD_RULES } from './abd-rules.ts'
 import { CHAIN_RULES } from './chain-rules.ts'
 import { DELEGATION_RULES } from './delegation-rules.ts'
 import { EXPIRY_RULES } from './expiry-rules.ts'
@@ -24,6 +25,7 @@ export const BROKEN_RULES = {
   ...HEALTH_RULES,
   ...PRIMARY_BACKUP_RULES,
   ...RAFT_RULES,
+  ...ABD_RULES,
   ...ZNODE_RULES,
 }
 

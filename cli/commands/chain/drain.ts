@@ -1,4 +1,5 @@
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
+import { hasFixedMembers } from '../../../protocol/replication.ts'
 import { drainPath, drainToData, PATHS } from '../../../runtime/cluster-znodes.ts'
 import {
   type ClusterTree,
@@ -47,6 +48,8 @@ export const drainCommand = command({
       if (!tree.servers.has(server) && chainsWith(tree, server).length === 0) {
         throw new Error(`no server ${server} is registered or in a chain; ${knownServers(tree)}`)
       }
+      if (hasFixedMembers(tree.options.replication) && chainsWith(tree, server).length > 0)
+        throw new Error(`the members of a quorum never change, so ${server} cannot be drained`)
       await client.ensurePath(PATHS.drain)
       await writeOrder(client, drainPath(server), drainToData(force ? 'at-once' : 'once-replaced'))
       if (!wait) return say(`${server} is marked to be drained`)

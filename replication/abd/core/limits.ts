@@ -1,0 +1,20 @@
+const MiB = 1024 * 1024
+
+export const ABD_LIMITS = {
+  /** The requests that may wait at one member, and the bytes of their keys and values. */
+  waitingMax: 65_536,
+  waitingBytesMax: 256 * MiB,
+  /** A member whose disk is this far behind takes no requests and stores nothing more. */
+  unsyncedBytesMax: 256 * MiB,
+  /** A round takes no further operation at this count or size. An answer ends at the same size. */
+  roundOperationsMax: 1024,
+  roundBytesMax: MiB,
+  /**
+   * A peer gets only probes while requests of this size wait for its replies. The chain has the same window.
+   */
+  inFlightBytesMax: 8 * MiB,
+  /** An operation fails if no majority has replied within this time. */
+  giveUpMs: 10_000,
+}
+
+export type AbdLimits = Readonly<typeof ABD_LIMITS>

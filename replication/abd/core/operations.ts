@@ -1,0 +1,224 @@
+/**
+ * A member as a reader and writer: ABD (Attiya, Bar-Noy and Dolev 1995, §4) in the form for several writers
+ * (Lynch and Shvartsman 1997). Every operation has two phases:
+ * 1. Query. Learn the highest tag of a majority.
+ * 2. Store. A write stores its value with a higher tag at a majority. A read writes back what it has found.
+ *
+ * Any two majorities share a member, so a query sees the tag of every operation that has ended.
+ *
+ * Departs: a read omits the second phase if a majority has shown the highest tag, because that phase would
+ * change nothing.
+ */
+import { failure } from '../../../chain/commands/refusals.ts'
+import type { Failure } from '../../../protocol/commands.ts'
+import type { Key, RequestId } from '../../../protocol/ids.ts'
+import { type Register, readResultOf, UNWRITTEN, writtenResultOf } from '../../leaderless/register.ts'
+import { compareTags, type Tag } from '../../leaderless/tag.ts'
+import { keep, shown } from './replica.ts'
+import { askAll, askFastest, closeRound, openRound, probe } from './rounds.ts'
+import {
+  type Abd,
+  has,
+  isMajority,
+  type Operation,
+  type Outbox,
+  only,
+  type Result,
+  type Round,
+} from './state.ts'
+
+// Arrival.
+
+export function onRead(abd: Abd, request: RequestId, key: Key, out: Outbox): void {
+  if (!admit(abd, request, out)) return
+  abd.waitingReads++
+  const shared = abd.arrivals.reads.get(key)
+  if (shared !== undefined) {
+    shared.requests.push(request)
+    return
+  }
+  // This member gives its own answer at once. So the others send a value only if theirs is newer.
+  const register = shown(abd.registers, key)
+  const bytes = key.length + (register.value?.length ?? 0)
+  const holders = only(abd.self)
+  const read = { requests: [request], key, isWrite: false, value: null, register, holders, bytes }
+  abd.arrivals.reads.set(key, read)
+  arrive(abd, read, out)
+}
+
+export function onWrite(abd: Abd, request: RequestId, key: Key, value: Uint8Array | null, out: Outbox): void {
+  if (!admit(abd, request, out)) return
+  // This member gives its own answer last, in `nextTag`.
+  const bytes = key.length + (value?.length ?? 0)
+  arrive(abd, { requests: [request], key, isWrite: true, value, register: UNWRITTEN, holders: 0, bytes }, out)
+}
+
+function admit(abd: Abd, request: RequestId, out: Outbox): boolean {
+  const { limits } = abd
+  const hasRoom =
+    abd.waiting < limits.waitingMax &&
+    abd.waitingBytes < limits.waitingBytesMax &&
+    abd.registers.unsyncedBytes < limits.unsyncedBytesMax
+  if (hasRoom) abd.waiting++
+  else out.reply(request, failure('OVERLOADED', 'too many requests wait at this member; try again later'))
+  return hasRoom
+}
+
+function arrive(abd: Abd, operation: Operation, out: Outbox): void {
+  const { arrivals, limits } = abd
+  arrivals.operations.push(operation)
+  arrivals.bytes += operation.bytes
+  abd.waitingBytes += operation.bytes
+  if (arrivals.operations.length >= limits.roundOperationsMax || arrivals.bytes >= limits.roundBytesMax)
+    queryArrivals(abd, out)
+}
+
+// The query phase.
+
+/** Begins one round for all operations that have arrived since the last one. */
+export function queryArrivals(abd: Abd, out: Outbox): void {
+  if (abd.arrivals.operations.length === 0) return
+  beginQuery(abd, takeArrivals(abd), abd.nowMs + abd.limits.giveUpMs, out)
+  probe(abd, out)
+}
+
+export function takeArrivals({ arrivals }: Abd): Operation[] {
+  const { operations } = arrivals
+  arrivals.operations = []
+  arrivals.bytes = 0
+  arrivals.reads.clear()
+  return operations
+}
+
+function beginQuery(abd: Abd, operations: Operation[], givesUpAtMs: number, out: Outbox): void {
+  const round = openRound(abd, 'query', operations, givesUpAtMs)
+  round.replied = only(abd.self)
+  if (isMajority(abd, round.replied)) endQuery(abd, round, out)
+  else askFastest(abd, round, out)
+}
+
+export function onAnswer(
+  abd: Abd,
+  round: Round,
+  from: number,
+  found: readonly Register[],
+  out: Outbox,
+): void {
+  // The operations for which the answer had no room get a round of their own.
+  if (found.length < round.operations.length)
+    beginQuery(abd, round.operations.splice(found.length), round.givesUpAtMs, out)
+  round.operations.forEach((operation, i) => {
+    const register = found[i] ?? UNWRITTEN
+    const order = compareTags(register.tag, operation.register.tag)
+    if (order === 0) operation.holders |= only(from)
+    if (order <= 0) return
+    const addedBytes = (register.value?.length ?? 0) - (operation.register.value?.length ?? 0)
+    operation.bytes += addedBytes
+    abd.waitingBytes += addedBytes
+    operation.register = register
+    operation.holders = only(from)
+  })
+  round.replied |= only(from)
+  if (isMajority(abd, round.replied)) endQuery(abd, round, out)
+}
+
+/** Ends the reads on which a majority agrees, and begins the store phase of all other operations. */
+function endQuery(abd: Abd, query: Round, out: Outbox): void {
+  closeRound(abd, query)
+  const unfinished: Operation[] = []
+  let syncPoint = 0
+  for (const operation of query.operations) {
+    const { key, isWrite, value } = operation
+    if (isWrite) {
+      operation.register = { tag: nextTag(abd, key, operation.register.tag), value, isRmw: false }
+      operation.holders = 0
+    }
+    if (isWrite || needsWriteBack(abd, operation)) {
+      const ownSyncPoint = keep(abd.registers, key, operation.register)
+      if (ownSyncPoint === 0) operation.holders |= only(abd.self)
+      syncPoint = Math.max(syncPoint, ownSyncPoint)
+    }
+    // This member may have synced the newer value while the query was on its way, and so complete a majority.
+    if (isWrite || needsWriteBack(abd, operation)) unfinished.push(operation)
+    else {
+      abd.counters.oneRoundReads += operation.requests.length
+      succeed(abd, operation, out)
+    }
+  }
+  if (unfinished.length === 0) return
+  const round = openRound(abd, 'store', unfinished, query.givesUpAtMs)
+  askAll(abd, round, out)
+  if (syncPoint === 0) onAck(abd, round, abd.self, out)
+  else abd.ownAcks.set(round, syncPoint)
+}
+
+/**
+ * Whether a read must store what it has found before it returns it. R + W > N alone is not enough:
+ * 1. A put of 1 has reached only A.
+ * 2. A read of A and B returns 1.
+ * 3. A later read of B and C returns the older value.
+ */
+function needsWriteBack(abd: Abd, { holders }: Operation): boolean {
+  // Rule: abd-skips-write-back
+  return abd.writesBack && !isMajority(abd, holders)
+}
+
+/**
+ * Returns the tag of a write. No other write of the key may have it, or members would keep different values
+ * under one tag, and reads would take that for agreement.
+ */
+function nextTag(abd: Abd, key: Key, highest: Tag): Tag {
+  // Two writes at this member may have found the same highest tag. But each is kept here as soon as it has
+  // its tag, so the second one finds the first among the unsynced writes.
+  // Rule: abd-gives-counter-twice
+  const own = abd.registers.newest(key).tag
+  // A tag leaves before it is synced here. So after a power cut, this member may give its counter again.
+  // Rule: abd-tag-without-incarnation
+  const incarnation = abd.incarnation
+  return { counter: Math.max(highest.counter, own.counter) + 1, incarnation, member: abd.self }
+}
+
+// The store phase.
+
+export function onAck(abd: Abd, round: Round, from: number, out: Outbox): void {
+  if (has(round.replied, from)) return
+  round.replied |= only(from)
+  round.operations = round.operations.filter((operation) => {
+    operation.holders |= only(from)
+    if (!isMajority(abd, operation.holders)) return true
+    abd.counters[operation.isWrite ? 'writes' : 'writeBackReads'] += operation.requests.length
+    succeed(abd, operation, out)
+    return false
+  })
+  if (round.operations.length === 0) closeRound(abd, round)
+}
+
+// The end.
+
+function succeed(abd: Abd, operation: Operation, out: Outbox): void {
+  const { isWrite, register } = operation
+  out.onSuccess?.(operation)
+  end(abd, operation, isWrite ? writtenResultOf(register.tag) : readResultOf(register), out)
+}
+
+/** Ends a round without a majority, and fails its operations. */
+export function giveUp(abd: Abd, round: Round, reason: string, out: Outbox): void {
+  closeRound(abd, round)
+  for (const operation of round.operations) {
+    // A client repeats a write that has failed definitely, and the write then gets a second tag. With two
+    // tags it could take effect twice: before another write, and again after it.
+    // Rule: abd-repeats-put
+    const mayHaveHappened = operation.isWrite && round.phase === 'store'
+    const error: Failure = mayHaveHappened
+      ? failure('TIMEOUT', `${reason}; the write may have happened`)
+      : failure('NOT_SERVING', reason)
+    end(abd, operation, error, out)
+  }
+}
+
+function end(abd: Abd, { requests, isWrite, bytes }: Operation, result: Result, out: Outbox): void {
+  abd.waiting -= requests.length
+  if (!isWrite) abd.waitingReads -= requests.length
+  abd.waitingBytes -= bytes
+  for (const request of requests) out.reply(request, result)
+}

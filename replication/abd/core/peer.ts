@@ -1,0 +1,76 @@
+import type { Reply, Request } from './messages.ts'
+
+/** While a member has work, it sends each peer a query or a probe at least this often. */
+const PROBE_MS = 100
+/** The weight of a new measurement in the average round trip. */
+const SMOOTHING = 1 / 4
+
+/**
+ * What a member knows of the link to another member: how fast it answers, and which requests are in flight.
+ * This decides only who is asked when. Safety does not depend on it.
+ */
+export class Peer {
+  readonly member: number
+  readonly #inFlightBytesMax: number
+  /** The requests that are not settled, oldest first. */
+  readonly #inFlight: { readonly serial: number; readonly bytes: number }[] = []
+  #inFlightBytes = 0
+  #settledSerial = 0
+  #roundTripMs = 0
+  #lastQuery = { serial: 0, sentAtMs: Number.NEGATIVE_INFINITY }
+  /** Since when the peer owes an answer and has given none, or null if it owes none. */
+  #silentSinceMs: number | null = null
+  #isDown = false
+
+  constructor(member: number, inFlightBytesMax: number) {
+    this.member = member
+    this.#inFlightBytesMax = inFlightBytesMax
+  }
+
+  /** Whether so much is in flight that the peer must get only probes. */
+  get isFull(): boolean {
+    return this.#inFlightBytes >= this.#inFlightBytesMax
+  }
+
+  /** Whether the request with this serial has had its reply, or will never get one. */
+  hasSettled(serial: number): boolean {
+    return serial <= this.#settledSerial
+  }
+
+  /** Returns how long an answer is expected to take. */
+  delayMs(nowMs: number): number {
+    if (this.#isDown || this.isFull) return Number.POSITIVE_INFINITY
+    return Math.max(this.#roundTripMs, nowMs - (this.#silentSinceMs ?? nowMs))
+  }
+
+  needsProbe(nowMs: number): boolean {
+    return nowMs - this.#lastQuery.sentAtMs >= PROBE_MS
+  }
+
+  onSent({ type, stamp }: Request, bytes: number): void {
+    if (type === 'query') {
+      this.#lastQuery = stamp
+      this.#silentSinceMs ??= stamp.sentAtMs
+    }
+    if (bytes === 0) return
+    this.#inFlight.push({ serial: stamp.serial, bytes })
+    this.#inFlightBytes += bytes
+  }
+
+  onReply({ type, stamp, settles }: Reply, nowMs: number): void {
+    this.#isDown = false
+    // An ack has waited for the disk, so only answers measure the round trip.
+    if (type === 'answer') {
+      this.#roundTripMs += SMOOTHING * (nowMs - stamp.sentAtMs - this.#roundTripMs)
+      this.#silentSinceMs = stamp.serial < this.#lastQuery.serial ? nowMs : null
+    }
+    if (!settles || this.hasSettled(stamp.serial)) return
+    this.#settledSerial = stamp.serial
+    while (this.#inFlight[0] !== undefined && this.hasSettled(this.#inFlight[0].serial))
+      this.#inFlightBytes -= this.#inFlight.shift()?.bytes ?? 0
+  }
+
+  onDown(): void {
+    this.#isDown = true
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * A member as a replica: it shows its registers to a query, and keeps the higher tag at a store (Lynch and
+ * Shvartsman 1997). It does not know which operation a request belongs to, or who else was asked.
+ */
+import type { Key } from '../../../protocol/ids.ts'
+import type { Register } from '../../leaderless/register.ts'
+import type { KeyedRegister, Registers } from '../../leaderless/registers.ts'
+import { isHigher } from '../../leaderless/tag.ts'
+import type { Query, Stamp } from './messages.ts'
+import type { Abd, Outbox } from './state.ts'
+
+export function onQuery(abd: Abd, from: number, stamp: Stamp, items: readonly Query[], out: Outbox): void {
+  const registers: Register[] = []
+  let bytes = 0
+  for (const { key, known } of items) {
+    const register = shown(abd.registers, key)
+    const isNeeded = known !== null && isHigher(register.tag, known)
+    registers.push(isNeeded ? register : { tag: register.tag, value: null, isRmw: false })
+    if (isNeeded) bytes += register.value?.length ?? 0
+    if (bytes >= abd.limits.roundBytesMax) break
+  }
+  out.send(from, { type: 'answer', stamp, settles: abd.heldAcks[from]?.length === 0, registers })
+}
+
+export function onStore(
+  abd: Abd,
+  from: number,
+  stamp: Stamp,
+  items: readonly KeyedRegister[],
+  out: Outbox,
+): void {
+  const held = abd.heldAcks[from]
+  // To the asker, a store that is ignored looks like a lost one. It sends it again if it still needs it.
+  if (held === undefined || abd.registers.unsyncedBytes >= abd.limits.unsyncedBytesMax) return
+  let syncPoint = 0
+  for (const { key, register } of items) syncPoint = Math.max(syncPoint, keep(abd.registers, key, register))
+  if (syncPoint === 0) out.send(from, { type: 'ack', stamp, settles: held.length === 0 })
+  else held.push({ stamp, syncPoint })
+}
+
+/** Sends the acks whose registers are synced now. */
+export function releaseAcks(abd: Abd, out: Outbox): void {
+  for (const [asker, held] of abd.heldAcks.entries()) {
+    const waiting = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
+    for (const { stamp } of held.splice(0, waiting === -1 ? held.length : waiting))
+      out.send(asker, { type: 'ack', stamp, settles: true })
+  }
+}
+
+/**
+ * Returns the register that this member shows to a read. It must be a synced one:
+ * 1. A and B have a write in memory only. A read sees it at both, and returns it in one round.
+ * 2. The power fails, and a later read returns the older value.
+ */
+// Rule: abd-shows-unsynced
+export function shown(registers: Registers, key: Key): Register {
+  return registers.synced(key)
+}
+
+/**
+ * Keeps a register unless this member has a higher one. Returns the sync point that the ack must wait for, or
+ * 0 if it need not wait. The ack of a lower tag also waits, because it relies on the higher one.
+ */
+export function keep(registers: Registers, key: Key, register: Register): number {
+  registers.put(key, register)
+  // Rule: abd-acks-before-sync
+  return registers.syncPointOf(key)
+}

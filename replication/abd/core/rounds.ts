@@ -1,0 +1,132 @@
+/**
+ * Decides to whom the requests of a round go, and when they are repeated. The paper sends every request to
+ * all members, over links that lose nothing.
+ *
+ * Departs: a query first goes only to the fastest members that make a majority, and a peer that is far behind
+ * is left out. Both are safe, because ABD allows any message to be delayed for ever.
+ */
+import type { KeyedRegister } from '../../leaderless/registers.ts'
+import type { Request, Stamp } from './messages.ts'
+import type { Peer } from './peer.ts'
+import { type Abd, has, type MemberSet, type Operation, type Outbox, only, type Round } from './state.ts'
+
+/** A peer counts as fast if its delay is within this factor and margin of what a majority needs anyway. */
+const FAST_FACTOR = 1.25
+const FAST_MARGIN_MS = 1
+/** A query goes to all members once it has waited this many times the expected delay, plus the margin. */
+const WIDEN_FACTOR = 2
+const WIDEN_MARGIN_MS = 2
+/** What a request counts towards a peer's window beside its keys and values. It bounds their number. */
+const REQUEST_BYTES = 1024
+
+export function openRound(
+  abd: Abd,
+  phase: Round['phase'],
+  operations: Operation[],
+  givesUpAtMs: number,
+): Round {
+  const serials = new Array<number>(abd.memberCount).fill(0)
+  const round = {
+    number: ++abd.lastRound,
+    phase,
+    operations,
+    replied: 0,
+    serials,
+    widensAtMs: 0,
+    givesUpAtMs,
+  }
+  abd.rounds.set(round.number, round)
+  return round
+}
+
+export function closeRound(abd: Abd, round: Round): void {
+  abd.rounds.delete(round.number)
+  abd.ownAcks.delete(round)
+}
+
+/** Sends a query to as many peers as a majority needs. If too few of them are available, it asks all. */
+export function askFastest(abd: Abd, round: Round, out: Outbox): void {
+  const { peers, nowMs } = abd
+  const needed = abd.majority - 1
+  const expectedMs = peers.map((peer) => peer.delayMs(nowMs)).sort((a, b) => a - b)[needed - 1] ?? 0
+  if (expectedMs === Number.POSITIVE_INFINITY) return askAll(abd, round, out)
+  const fast = peers.filter((peer) => peer.delayMs(nowMs) <= FAST_FACTOR * expectedMs + FAST_MARGIN_MS)
+  round.widensAtMs = nowMs + WIDEN_FACTOR * expectedMs + WIDEN_MARGIN_MS
+  ask(abd, round, fast.slice(0, needed), out)
+}
+
+/**
+ * Sends a round's request to each peer that has room for it, unless that peer has replied or may still reply.
+ * So a request is repeated only if it is known to be lost, and a slow link gets no duplicates.
+ */
+export function askAll(abd: Abd, round: Round, out: Outbox): void {
+  const isDue = (peer: Peer) =>
+    !has(round.replied, peer.member) && !peer.isFull && peer.hasSettled(round.serials[peer.member] ?? 0)
+  ask(abd, round, abd.peers.filter(isDue), out)
+}
+
+/**
+ * Sends an empty query to the peers that had none for a while. Its answer shows their speed, and any loss.
+ */
+export function probe(abd: Abd, out: Outbox): void {
+  for (const peer of abd.peers) {
+    if (!peer.needsProbe(abd.nowMs)) continue
+    const request: Request = { type: 'query', stamp: nextStamp(abd, 0), items: [] }
+    peer.onSent(request, 0)
+    out.send(peer.member, request)
+  }
+}
+
+function ask(abd: Abd, round: Round, peers: readonly Peer[], out: Outbox): void {
+  if (peers.length === 0) return
+  const stamp = nextStamp(abd, round.number)
+  // A member that has shown the register of a write-back does not get it again. All others share one request.
+  const holders = round.phase === 'store' ? holdersOfAny(round) : 0
+  let shared: Sized | null = null
+  for (const peer of peers) {
+    const isSpecial = has(holders, peer.member)
+    if (!isSpecial) shared ??= round.phase === 'query' ? queryOf(round, stamp) : storeOf(round, stamp, 0)
+    const { request, bytes } =
+      isSpecial || shared === null ? storeOf(round, stamp, only(peer.member)) : shared
+    if (request.items.length === 0) continue
+    round.serials[peer.member] = stamp.serial
+    peer.onSent(request, bytes)
+    out.send(peer.member, request)
+  }
+}
+
+interface Sized {
+  readonly request: Request
+  readonly bytes: number
+}
+
+function queryOf({ operations }: Round, stamp: Stamp): Sized {
+  let bytes = REQUEST_BYTES
+  const items = operations.map(({ key, isWrite, register }) => {
+    bytes += key.length
+    return { key, known: isWrite ? null : register.tag }
+  })
+  return { request: { type: 'query', stamp, items }, bytes }
+}
+
+/** Returns the request to store the registers of a round, without those that the receiver holds. */
+function storeOf({ operations }: Round, stamp: Stamp, receiver: MemberSet): Sized {
+  let bytes = REQUEST_BYTES
+  const items: KeyedRegister[] = []
+  for (const { key, register, holders } of operations) {
+    if ((holders & receiver) !== 0) continue
+    items.push({ key, register })
+    bytes += key.length + (register.value?.length ?? 0)
+  }
+  return { request: { type: 'store', stamp, items }, bytes }
+}
+
+const holdersOfAny = ({ operations }: Round): MemberSet =>
+  operations.reduce((all, { holders }) => all | holders, 0)
+
+const nextStamp = (abd: Abd, round: number): Stamp => ({
+  incarnation: abd.incarnation,
+  round,
+  serial: ++abd.lastSerial,
+  sentAtMs: abd.nowMs,
+})

@@ -1,0 +1,75 @@
+/** Encodes ABD's messages. */
+import { beginPayload, type FieldWriter } from '../../protocol/codec/field-writer.ts'
+import { FieldReader, unknownKind } from '../../protocol/codec/fields.ts'
+import { readRegister, writeRegister } from '../leaderless/register.ts'
+import type { KeyedRegister } from '../leaderless/registers.ts'
+import { readTag, writeTag } from '../leaderless/tag.ts'
+import type { AbdMessage, Query } from './core/messages.ts'
+
+const KIND = { query: 0, store: 1, answer: 2, ack: 3 } as const
+
+export function encodeAbdMessage(message: AbdMessage): Uint8Array {
+  const writer = beginPayload()
+  const { incarnation, round, serial, sentAtMs } = message.stamp
+  writer.byte(KIND[message.type])
+  writer.count(incarnation)
+  writer.count(round)
+  writer.count(serial)
+  writer.millis(sentAtMs)
+  if (message.type === 'query') writer.list(message.items, writeQuery)
+  else if (message.type === 'store') writer.list(message.items, writeKeyed)
+  else writer.flag(message.settles)
+  if (message.type === 'answer') writer.list(message.registers, writeRegister)
+  return writer.end()
+}
+
+/** @throws {CodecError} the bytes do not come from `encodeAbdMessage`. */
+export function decodeAbdMessage(payload: Uint8Array): AbdMessage {
+  const reader = new FieldReader(payload)
+  const message = readMessage(reader)
+  reader.end()
+  return message
+}
+
+function readMessage(reader: FieldReader): AbdMessage {
+  const kind = reader.byte()
+  const stamp = {
+    incarnation: reader.count(),
+    round: reader.count(),
+    serial: reader.count(),
+    sentAtMs: reader.millis(),
+  }
+  switch (kind) {
+    case KIND.query:
+      return { type: 'query', stamp, items: reader.list(readQuery) }
+    case KIND.store:
+      return { type: 'store', stamp, items: reader.list(readKeyed) }
+    case KIND.answer:
+      return { type: 'answer', stamp, settles: reader.flag(), registers: reader.list(readRegister) }
+    case KIND.ack:
+      return { type: 'ack', stamp, settles: reader.flag() }
+    default:
+      return unknownKind('message', kind)
+  }
+}
+
+function writeQuery(writer: FieldWriter, { key, known }: Query): void {
+  writer.key(key)
+  writer.flag(known !== null)
+  if (known !== null) writeTag(writer, known)
+}
+
+const readQuery = (reader: FieldReader): Query => ({
+  key: reader.key(),
+  known: reader.flag() ? readTag(reader) : null,
+})
+
+function writeKeyed(writer: FieldWriter, { key, register }: KeyedRegister): void {
+  writer.key(key)
+  writeRegister(writer, register)
+}
+
+const readKeyed = (reader: FieldReader): KeyedRegister => ({
+  key: reader.key(),
+  register: readRegister(reader),
+})

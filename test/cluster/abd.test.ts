@@ -1,0 +1,71 @@
+import { execFile } from 'node:child_process'
+import { expect, test } from 'vitest'
+import { builtEntry, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+
+const KEYS = Array.from({ length: 30 }, (_, i) => `key-${i}`)
+
+test(
+  'abd survives kill -9 of each member and of all, and refuses after a lost disk',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCluster(
+      { protocol: 'abd', servers: 3, replication: 3, sessionTimeoutMs: 2000 },
+      async ({ cluster, connect }) => {
+        await cluster.untilWhole()
+        const client = await connect()
+        const names = cluster.servers.map(({ name }) => name)
+        const expected = new Map<string, string>()
+        const statusOf = async (name: string) => (await cluster.serverStatus(name))?.replicas[0]
+        const readAll = async () => {
+          for (const [key, value] of expected)
+            expect(Buffer.from((await client.get(key))?.value ?? []).toString()).toBe(value)
+        }
+        // The client learns from its reads who is down, so that no write is sent to a dead member.
+        const writeAll = async (value: string) => {
+          await readAll()
+          for (const key of KEYS) {
+            await client.put(key, `${value} ${key}`)
+            expected.set(key, `${value} ${key}`)
+          }
+        }
+
+        await writeAll('first')
+        for (const name of names) {
+          await cluster.process(name).kill()
+          await writeAll(`without ${name}`)
+          cluster.process(name).start()
+          await cluster.untilWhole()
+        }
+        for (const name of names) await cluster.process(name).kill()
+        for (const name of names) cluster.process(name).start()
+        await cluster.untilWhole()
+        await readAll()
+
+        const [lost = '', other = ''] = names
+        await cluster.wipe(lost)
+        cluster.process(lost).start()
+        await until('the empty member says why it refuses', () =>
+          cluster.process(lost).output.includes('lost its disk'),
+        )
+        expect(await statusOf(lost)).toMatchObject({ serving: false })
+        await writeAll('with two disks')
+        await readAll()
+
+        const coordinator = ['--coordinator', cluster.address(cluster.coordinators[0]?.name ?? '')]
+        for (const words of [
+          ['chain', 'drain', other],
+          ['chain', 'reset', 'c0', '--to', other, '--yes'],
+        ])
+          expect(await errorsOf([...words, ...coordinator])).toMatch(/members .* never change/)
+
+        // The empty member does not count towards a majority.
+        await cluster.process(other).kill()
+        await expect(client.get('key-0', { timeoutMs: 1000 })).rejects.toThrow()
+      },
+    ),
+)
+
+const errorsOf = (words: readonly string[]) =>
+  new Promise<string>((resolve) =>
+    execFile(process.execPath, [builtEntry(), ...words], (_error, _out, errors) => resolve(errors)),
+  )
