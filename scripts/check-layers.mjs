@@ -89,6 +89,8 @@ const PORTABLE = [
   'sim/explore',
   'replication',
   'compare/experiment',
+  'compare/simulate/testbed.ts',
+  'compare/simulate/simulated-run.ts',
 ]
 
 /**

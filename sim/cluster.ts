@@ -5,6 +5,7 @@ import { chainIds } from '../coordinator/manager/placement.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type ClusterOptions, isWanted } from '../protocol/cluster.ts'
+import type { Entry } from '../protocol/entry.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
 import { InvariantViolation } from '../protocol/invariants.ts'
 import { isLeaderless, PROTOCOLS, type Replication } from '../protocol/replication.ts'
@@ -100,6 +101,15 @@ interface SimClusterOptions {
    * to demonstrate a violation.
    */
   readonly onFailure?: (failure: SimulationFailure) => void
+  /**
+   * If given, the run measures performance. The data servers then have the limits and timers of production,
+   * without the chain's group commit. Each is a zone of its own, and no observer checks them.
+   */
+  readonly measured?: {
+    readonly demoteSlow: boolean
+    /** Is called when a replica applies an entry to its store. */
+    onCommitted(server: SimDataServer, chain: ChainId, entry: Entry): void
+  }
 }
 
 /**
@@ -232,6 +242,7 @@ export class SimCluster extends World {
       durability,
       replication,
       sessionTimeoutMs,
+      ...(this.#options.measured && { demoteSlow: this.#options.measured.demoteSlow }),
     }
   }
 
@@ -269,7 +280,7 @@ export class SimCluster extends World {
   addServer(): SimDataServer {
     const { retainedBytesMax, pace, sessionTimeoutMs, durability, replication } = this.shape
     const { codec } = this.shape
-    const { makeHost, onFailure } = this.#options
+    const { makeHost, onFailure, measured } = this.#options
     const process = this.addProcess(`n${this.servers.length + 1}`)
     const server = new SimDataServer({
       network: this.network,
@@ -315,6 +326,12 @@ export class SimCluster extends World {
           ? {}
           : { onCommitted: this.copies.onCommitted }),
       },
+      ...(measured && {
+        zone: process.name,
+        hasIntruder: false,
+        settings: { replication, limits: { ...CHAIN_LIMITS, batchIntervalMsMax: 0 } },
+        hooks: { onCommitted: measured.onCommitted },
+      }),
     })
     this.servers.push(server)
     return server
@@ -336,7 +353,7 @@ export class SimCluster extends World {
       process: this.addProcess(`client-${index + 1}`),
       servers: this.servers.map(({ name }) => name),
       exactlyOnce: index >= plainClients * clients || this.#pipelines(index),
-      ...(this.#pipelines(index) && { sessionWindowMax: 2 * SESSION_RESULTS_FEW }),
+      ...(this.#pipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_FEW } }),
       caches: this.#caches(index),
       lostRecalls,
       codec,
@@ -505,6 +522,8 @@ export class SimCluster extends World {
   }
 
   protected override onRan(process: SimProcess): void {
+    // The configurations of the chains are known only from watching the coordinators.
+    if (this.#options.measured !== undefined && !this.managers.has(process.name)) return
     this.#guarded(process, () => {
       this.observer.look(process.name)
       this.copies?.look(process.name)

@@ -8,7 +8,7 @@ import type { Loop, WorkloadSpec } from '../load/task.ts'
 import { mix, RECORDS, ycsb } from '../workload/workloads.ts'
 import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
 import { CONTENDERS, type Contender } from './contenders.ts'
-import { type Costs, DEFAULT_COSTS } from './costs.ts'
+import { type Costs, costsOf } from './costs.ts'
 import { ALTERNATIVES, type Description, overridden, type Settings } from './description.ts'
 import { ExperimentError } from './experiment-error.ts'
 import { type Fault, faultsOf } from './faults.ts'
@@ -104,7 +104,7 @@ export function experimentOf(description: Description): Experiment {
     rounds: description.rounds ?? (isSimulated ? 1 : 3),
     warmUpMs: (description.warmUp ?? 4) * 1000,
     seed: description.seed ?? 1,
-    costs: isSimulated ? (description.costs ?? DEFAULT_COSTS) : null,
+    costs: isSimulated ? costsOf(description.costs) : null,
   }
 }
 

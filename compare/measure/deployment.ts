@@ -4,7 +4,8 @@ import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
 import type { Contender } from '../experiment/contenders.ts'
 import type { Point } from '../experiment/experiment.ts'
 import type { Fault } from '../experiment/faults.ts'
-import { clientName, linkOf, type Network, replicaName } from '../experiment/network.ts'
+import { clientName, type Network, replicaName } from '../experiment/network.ts'
+import { routeOf } from '../experiment/route.ts'
 import { memberChange } from '../load/member-change.ts'
 import type { TargetSpec } from '../load/target.ts'
 import type { WorkloadSpec } from '../load/task.ts'
@@ -146,22 +147,4 @@ export class Deployment {
     this.#quota?.close()
     this.#quota = null
   }
-}
-
-/**
- * Returns the positions of the replicas that get a client's requests. A client whose site has replicas keeps
- * to those, as one that was given its site does.
- */
-function routeOf({ route, replicas, network }: Point, client: number) {
-  if (route === 'own') return { positions: [client % replicas], seeksFastest: false }
-  const all = Array.from({ length: replicas }, (_, position) => position)
-  const site = network.sites[clientName(client)]
-  const inSite = all.filter((position) => site !== undefined && network.sites[replicaName(position)] === site)
-  const candidates = inSite.length > 0 ? inSite : all
-  if (route === 'spread') return { positions: candidates, seeksFastest: false }
-  const delayTo = (position: number) =>
-    linkOf(network, { from: clientName(client), to: replicaName(position) }).delayMs
-  const lowest = Math.min(...candidates.map(delayTo))
-  const positions = candidates.filter((position) => delayTo(position) === lowest)
-  return { positions, seeksFastest: candidates.length === replicas }
 }

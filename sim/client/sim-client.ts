@@ -1,5 +1,5 @@
 import type { ClientOutbox, Operation, OperationResult } from '../../client/core/events.ts'
-import { CLIENT_LIMITS } from '../../client/core/limits.ts'
+import { CLIENT_LIMITS, type ClientLimits } from '../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../client/core/state.ts'
 import { readClock, step } from '../../client/core/step.ts'
 import type { ClientMessage } from '../../protocol/client-messages.ts'
@@ -26,8 +26,10 @@ interface SimClientOptions {
    * write ends with an unknown outcome.
    */
   readonly exactlyOnce: boolean
-  /** Default: that of `CLIENT_LIMITS`. */
-  readonly sessionWindowMax?: number
+  /** The limits that differ from `CLIENT_LIMITS`. */
+  readonly limits?: Partial<ClientLimits>
+  /** The zone whose replicas the read policy `nearest` prefers. Default: none. */
+  readonly zone?: string | null
   /** The tick interval. A timeout may be noticed up to this much late. */
   readonly tickMs: number
   /** Whether messages are encoded to bytes and decoded again. */
@@ -84,16 +86,15 @@ export class SimClient implements ClientOutbox {
   /** Starts a new incarnation, with no state from earlier ones. */
   boot(): void {
     const { network, process, servers, exactlyOnce, caches } = this.#options
-    const { sessionWindowMax = CLIENT_LIMITS.sessionWindowMax } = this.#options
     process.start(() => {
       process.onCrash(() => this.#ended())
       this.#clock = caches ? process.newClock() : null
       this.#state = createClientState({
         bootstrap: servers,
         rng: process.rng.fork(`core ${process.incarnation}`),
-        zone: null,
+        zone: this.#options.zone ?? null,
         exactlyOnce,
-        limits: { ...CLIENT_LIMITS, sessionWindowMax },
+        limits: { ...CLIENT_LIMITS, ...this.#options.limits },
         cache: caches ? SMALL_CACHE : null,
       })
       this.#transport = new SimTransport({

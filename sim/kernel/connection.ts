@@ -1,4 +1,4 @@
-import type { NetworkModel } from './network-model.ts'
+import type { NetworkModel, Transit } from './network-model.ts'
 import type { NetworkWatcher, Parcel, ParcelFault, ParcelView } from './parcel.ts'
 import type { SimProcess } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -31,6 +31,7 @@ export type Acceptor = (link: Link, from: string) => LinkEvents | null
 interface Medium {
   readonly model: NetworkModel
   readonly watcher: NetworkWatcher | null
+  readonly transit: Transit | null
   delivered: number
   isCut(a: string, b: string): boolean
   latencyUs(a: string, b: string): number
@@ -196,6 +197,7 @@ export class Connection {
       stops: 0,
       stopped: false,
       dropped: false,
+      onHandled: null,
     }
     this.#network.watcher?.sent(this.#viewOf(from, parcel, null))
     if (waits || from.held.length > 0 || this.#network.isCut(from.process.name, to.process.name))
@@ -210,9 +212,14 @@ export class Connection {
   }
 
   #transmit(from: End, to: End, parcel: Parcel): void {
-    const { prices } = this.#network.model
-    const leftUs = prices ? from.process.occupyCard(prices.cardUs(parcel.payload)) : this.#scheduler.nowUs
-    const arrivalUs = leftUs + this.#network.latencyUs(from.process.name, to.process.name)
+    const { transit } = this.#network
+    if (transit === null) this.#leave(from, to, parcel)
+    else
+      parcel.onHandled = transit.carry(this.#viewOf(from, parcel, null), () => this.#leave(from, to, parcel))
+  }
+
+  #leave(from: End, to: End, parcel: Parcel): void {
+    const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from.process.name, to.process.name)
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
     to.coming.push(parcel)
     parcel.dueUs = to.lastArrivalUs
@@ -258,8 +265,6 @@ export class Connection {
     if (parcel.dropped) return
     this.#network.delivered++
     if (!to.process.alive || to.process.incarnation !== to.incarnation) return
-    const { prices } = this.#network.model
-    if (prices) to.process.occupy(prices.cpuUs(parcel.payload))
     to.arrived.push(parcel)
     to.process.run(to === this.#near ? this.#receiveNear : this.#receiveFar)
   }
@@ -268,6 +273,7 @@ export class Connection {
   #receive(end: End): void {
     const parcel = end.arrived.shift()
     if (end.closed || parcel === undefined) return
+    parcel.onHandled?.()
     const { watcher } = this.#network
     const from = this.#otherOf(end)
     const payload =

@@ -1,3 +1,5 @@
+import type { ParcelView } from './parcel.ts'
+
 /** The latencies and timeouts of a network, in microseconds. They are drawn anew for every run. */
 export interface NetworkModel {
   /** Range of the one-way latency of most messages. */
@@ -15,18 +17,24 @@ export interface NetworkModel {
   readonly dialTimeoutUs: number
   /** The time that a message between two processes takes longer, because they are far apart. Default: 0. */
   readonly distanceUs?: (a: string, b: string) => number
-  /** If absent, messages cost nothing but their latency. */
-  readonly prices?: MessagePrices
 }
 
-/**
- * The cost of a message for its sender and receiver, in microseconds. Used only for performance simulations.
- */
-export interface MessagePrices {
-  /** Time that the sender's network card needs for the message. The latency starts after that. */
-  cardUs(payload: unknown): number
-  /** CPU time that the receiver needs for the message. Its effects happen after that. */
-  cpuUs(payload: unknown): number
+/** Decides what a message costs besides its latency. Only simulations of performance have one. */
+export interface Transit {
+  /**
+   * Takes a message from its sender, and calls `leave` when its latency begins. Messages between the same two
+   * processes must leave in the order in which they were sent.
+   *
+   * @returns a function to call when the receiver handles the message, or null if none is needed.
+   */
+  carry(
+    message: Pick<ParcelView, 'from' | 'to' | 'listener' | 'payload'>,
+    leave: () => void,
+  ): (() => void) | null
+  /** Returns how many bytes wait for a narrow link. */
+  waitingBytes(from: string, to: string): number
+  /** Returns how many bytes have passed a narrow link, also those of a message that is not complete yet. */
+  passedBytes(from: string, to: string): number
 }
 
 export const LAN: NetworkModel = {

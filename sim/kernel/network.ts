@@ -1,5 +1,5 @@
 import { type Acceptor, Connection, type Link, type LinkEvents } from './connection.ts'
-import { LAN, type NetworkModel } from './network-model.ts'
+import { LAN, type NetworkModel, type Transit } from './network-model.ts'
 import type { NetworkWatcher, ParcelFault, ParcelView } from './parcel.ts'
 import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
@@ -25,6 +25,8 @@ export class Network {
   delivered = 0
   /** Observes every message, for runs that are displayed to a user. */
   watcher: NetworkWatcher | null = null
+  /** If null, messages cost nothing but their latency. */
+  transit: Transit | null = null
   #parcels = 0
 
   constructor(scheduler: Scheduler, rng: Rng, model: NetworkModel = LAN) {

@@ -21,6 +21,8 @@ export interface Parcel {
   stopped: boolean
   /** True if the user has dropped the message. Later messages still arrive, which TCP would not allow. */
   dropped: boolean
+  /** Is called when the receiver handles the message (see `Transit`). */
+  onHandled: (() => void) | null
 }
 
 export interface ParcelView {

@@ -58,7 +58,6 @@ export class SimProcess {
   suspendedAtMs: number | null = null
   /** The process is paused or busy until this time. */
   #busyUntilUs = 0
-  #cardBusyUntilUs = 0
   #costUs = 0
   #clockRate = 1
   #clockUs = 0
@@ -130,7 +129,6 @@ export class SimProcess {
     this.#throttle = null
     this.#iterationEnds = []
     this.#busyUntilUs = 0
-    this.#cardBusyUntilUs = 0
     this.#costUs = 0
     for (const listener of this.#crashListeners.splice(0)) listener()
   }
@@ -201,15 +199,6 @@ export class SimProcess {
     const fromUs = Math.max(this.#busyUntilUs, this.kernel.scheduler.nowUs)
     this.#busyUntilUs = fromUs + us
     return fromUs
-  }
-
-  /**
-   * Keeps the network card busy for this long, after it has sent its earlier messages. @returns the time at
-   * which the card is free again.
-   */
-  occupyCard(us: number): number {
-    this.#cardBusyUntilUs = Math.max(this.#cardBusyUntilUs, this.kernel.scheduler.nowUs) + us
-    return this.#cardBusyUntilUs
   }
 
   // Running actions.

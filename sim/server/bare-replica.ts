@@ -1,7 +1,7 @@
 /**
  * One replica with its log and its store, without a data server around it. The caller decides when an event
- * arrives, when an iteration ends and when a sync completes. The explorer, the step tests and the papers'
- * figures each use a subclass that routes the messages and replies.
+ * arrives, when an iteration ends and when a sync completes. The explorer and the step tests each use a
+ * subclass that routes the messages and replies.
  */
 import type { LogRecord, Outbox, ReplicaEvent } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions.ts'

@@ -61,6 +61,8 @@ interface SimDataServerOptions {
   readonly clusterId?: string
   /** Its data centre. Default: none. */
   readonly site?: string
+  /** Its zone. Default: the same for all servers. */
+  readonly zone?: string
   /** The session timeout, or null to use the cluster's setting. */
   readonly sessionTimeoutMs: number | null
   /** See `MembershipOptions.steadyLeaseMs`. */
@@ -90,6 +92,8 @@ interface SimDataServerOptions {
    * ordinary user.
    */
   readonly trustsClients?: boolean
+  /** Whether another user sometimes tries to write with a client's session. Default: true. */
+  readonly hasIntruder?: boolean
   readonly hooks?: ServerHooks
   /** Creates the server's extension, such as the Redis listener, at each start of its process. */
   readonly extend?: ((site: SimSite) => ServerExtension) | undefined
@@ -332,7 +336,7 @@ export class SimDataServer {
         host: this.id,
         port: 1,
         httpPort: 1,
-        zone: 'zone',
+        zone: this.#options.zone ?? 'zone',
         ...(this.#options.site !== undefined && { site: this.#options.site }),
         dataId: `${this.id}-${this.#directories}`,
         ...this.#extension?.registration,
@@ -459,7 +463,7 @@ export class SimDataServer {
    * client's session, to test that the server refuses that.
    */
   #onRequest(server: DataServer, client: string, message: ClientMessage, cluster?: string): void {
-    const guessed = borrowed(this.#guesses, message)
+    const guessed = this.#options.hasIntruder === false ? null : borrowed(this.#guesses, message)
     if (guessed !== null)
       server.incoming.onBatch(INTRUDER, { type: 'client', messages: [guessed] }, userNamed(INTRUDER))
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
@@ -470,6 +474,7 @@ export class SimDataServer {
   #carrier(transport: SimTransport): Carrier {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
+    const { network } = this.#options
     const tell = (to: ServerId, items: readonly ChainItem[]) => {
       const payloads = codec ? encodeChainPayloads(items, cluster) : [{ type: 'chain', cluster, items }]
       for (const payload of payloads) transport.send(to, payload)
@@ -483,6 +488,8 @@ export class SimDataServer {
         transport.send(to, codec ? encodeServerBatch(messages) : { type: 'server', messages }, true)
         return true
       },
+      waitingBytes: (to) => network.transit?.waitingBytes(this.id, to) ?? 0,
+      receivedBytes: (from) => network.transit?.passedBytes(from, this.id) ?? 0,
       flush: () => this.#checkStored(),
       setAddress: () => {},
       close: () => Promise.resolve(),

@@ -3,14 +3,8 @@ import { LAN } from '../../sim/kernel/network-model.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { World } from '../../sim/kernel/world.ts'
 
-/**
- * Each message is just its size in bytes. A network card sends ten bytes a microsecond, and receiving any
- * message takes 7 us of CPU time.
- */
-const prices = { cardUs: (bytes: unknown) => Number(bytes) / 10, cpuUs: () => 7 }
-
 function machine(iterationUs = 0) {
-  const network = { ...LAN, latencyUs: [100, 100], slowShare: 0, prices } as const
+  const network = { ...LAN, latencyUs: [100, 100], slowShare: 0 } as const
   const world = new World({ rng: new Rng(1), network, iterationUs })
   const process = world.addProcess('a')
   process.start(() => {})
@@ -21,7 +15,7 @@ function machine(iterationUs = 0) {
   return { world, scheduler: world.scheduler, process, work }
 }
 
-describe('events with a price', () => {
+describe('work that takes CPU time', () => {
   test('a busy processor does one over the service time a second, fractions of microseconds included', () => {
     const { scheduler, work } = machine()
     let done = 0
@@ -58,7 +52,7 @@ describe('events with a price', () => {
     expect(iterations).toEqual(expected)
   })
 
-  test('the card sends one message behind the other, and the receiver pays before it hears one', () => {
+  test('a transit decides when a message leaves, and is told when it is handled', () => {
     const { world, scheduler, process } = machine()
     const heardUs: number[] = []
     const events = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
@@ -66,21 +60,27 @@ describe('events with a price', () => {
     receiver.start(() => world.network.listen(receiver, 'listener', () => events))
     const link = world.network.dial(process, 'b', 'listener', events)
     scheduler.runFor(1000)
-    link.send(500)
-    link.send(500)
+    world.network.transit = {
+      carry: ({ payload }, leave) => {
+        scheduler.after(Number(payload), leave)
+        return () => receiver.occupy(70)
+      },
+      waitingBytes: () => 0,
+      passedBytes: () => 0,
+    }
+    link.send(50)
+    link.send(60)
     scheduler.runFor(1000)
-    expect(heardUs).toEqual([1000 + 50 + 100 + 7, 1000 + 100 + 100 + 7])
+    expect(heardUs).toEqual([1000 + 50 + 100, 1000 + 50 + 100 + 70])
   })
 
   test('a process that crashes forgets what waited, and works again', () => {
     const { scheduler, process, work } = machine()
     const done: string[] = []
     work(1000, () => done.push('before'))
-    process.occupyCard(1000)
     scheduler.runFor(5)
     process.crash()
     process.start(() => work(10, () => done.push(`after, at ${scheduler.nowUs}`)))
-    expect(process.occupyCard(10)).toBe(15)
     scheduler.runFor(1e6)
     expect(done).toEqual(['after, at 15'])
   })

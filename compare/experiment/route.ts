@@ -1,0 +1,20 @@
+import type { Point } from './experiment.ts'
+import { clientName, linkOf, replicaName } from './network.ts'
+
+/**
+ * Returns the positions of the replicas that get a client's requests. A client whose site has replicas keeps
+ * to those, as one that was given its site does.
+ */
+export function routeOf({ route, replicas, network }: Point, client: number) {
+  if (route === 'own') return { positions: [client % replicas], seeksFastest: false }
+  const all = Array.from({ length: replicas }, (_, position) => position)
+  const site = network.sites[clientName(client)]
+  const inSite = all.filter((position) => site !== undefined && network.sites[replicaName(position)] === site)
+  const candidates = inSite.length > 0 ? inSite : all
+  if (route === 'spread') return { positions: candidates, seeksFastest: false }
+  const delayTo = (position: number) =>
+    linkOf(network, { from: clientName(client), to: replicaName(position) }).delayMs
+  const lowest = Math.min(...candidates.map(delayTo))
+  const positions = candidates.filter((position) => delayTo(position) === lowest)
+  return { positions, seeksFastest: candidates.length === replicas }
+}

@@ -1,0 +1,155 @@
+/** Runs an experiment in the simulator. The same description gives the same results. */
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { Rng } from '../../sim/kernel/rng.ts'
+import type { OurContender } from '../experiment/contenders.ts'
+import { costsText, DEFAULT_COSTS } from '../experiment/costs.ts'
+import type { Experiment, Point } from '../experiment/experiment.ts'
+import type { Recorder, SystemRecord } from '../results.ts'
+import { SimulatedRun } from './simulated-run.ts'
+
+interface Options {
+  readonly recorder: Recorder
+  readonly signal: AbortSignal
+}
+
+/** One start of one contender, or of the control. */
+interface Entrant {
+  readonly contender: OurContender
+  readonly isControl: boolean
+  readonly start: number
+}
+
+/** The event loop gets its turn at this interval, so that progress is shown and Ctrl-C is noticed. */
+const YIELD_MS = 50
+/** Every record is written before the load begins, so a simulation has at most this many, and this large. */
+const RECORDS_MAX = { count: 100_000, bytes: 100e6 }
+
+/**
+ * Measures every contender, and the control, at every point. A contender that fails at a point is recorded as a
+ * problem, and the run goes on.
+ *
+ * @throws the signal's reason, if it is aborted.
+ */
+export function simulate(experiment: Experiment, options: Options): Promise<void> {
+  return new Simulation(experiment, options).run()
+}
+
+class Simulation {
+  readonly #experiment: Experiment
+  readonly #options: Options
+  readonly #points: readonly Point[]
+  readonly #problems = new Set<string>()
+  #slices = 0
+  #slicesDone = 0
+  #doing = ''
+  #yieldedMs = performance.now()
+
+  constructor(experiment: Experiment, options: Options) {
+    this.#experiment = experiment
+    this.#options = options
+    this.#points = experiment.points.map(withFewerRecords)
+  }
+
+  async run(): Promise<void> {
+    const { starts, points } = this.#experiment
+    const contenders = this.#experiment.contenders.filter((contender) => contender.kind === 'catenary')
+    const rounds = points.reduce((sum, point) => sum + this.#roundsAt(point), 0)
+    this.#slices = starts * (contenders.length + 1) * rounds
+    for (const contender of contenders) this.#options.recorder.system(this.#recordOf(contender))
+    for (let start = 0; start < starts; start++)
+      for (const group of groupsOf(this.#points))
+        for (const [i, contender] of [...contenders, ...contenders.slice(0, 1)].entries())
+          await this.#measure({ contender, isControl: i === contenders.length, start }, group)
+  }
+
+  /** Measures the points of a group on one cluster, unless a slice leaves that cluster changed. */
+  async #measure(entrant: Entrant, group: readonly Point[]): Promise<void> {
+    const { contender, isControl, start } = entrant
+    const { recorder, signal } = this.#options
+    const hasRecords = group.some(({ workload }) => workload.shares.update !== 1)
+    let run: SimulatedRun | null = null
+    this.#doing = `${contender.title}${isControl ? ' (control)' : ''}, start ${start + 1}`
+    for (const point of group) {
+      const index = this.#points.indexOf(point)
+      for (let round = 0; round < this.#roundsAt(point); round++) {
+        try {
+          if (run === null || !run.isReusable) {
+            run = this.#newRun(entrant, point, `${index} ${round}`)
+            await run.begin({ hasRecords })
+          }
+          const measurement = await run.measure(point, { isWhole: this.#hasGivenLength(index) })
+          recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measurement })
+        } catch (error) {
+          signal.throwIfAborted()
+          run = null
+          this.#problem(contender, error instanceof Error ? error.message : String(error))
+        }
+        this.#slicesDone++
+      }
+      const { recordCount } = point.workload
+      if (point !== this.#experiment.points[index])
+        this.#problem(contender, `the simulator holds only ${recordCount.toLocaleString('en')} of the keys`)
+    }
+  }
+
+  #newRun({ contender, isControl, start }: Entrant, point: Point, slice: string): SimulatedRun {
+    const { seed, costs } = this.#experiment
+    const rng = new Rng(seed).fork(`${isControl ? 'control' : contender.name} ${start} ${slice}`)
+    return new SimulatedRun({ contender, point, costs: costs ?? DEFAULT_COSTS, rng }, async (share) => {
+      const { recorder, signal } = this.#options
+      signal.throwIfAborted()
+      if (performance.now() - this.#yieldedMs < YIELD_MS) return
+      recorder.progress((this.#slicesDone + share) / this.#slices, this.#doing)
+      await nextIteration()
+      this.#yieldedMs = performance.now()
+    })
+  }
+
+  #roundsAt({ faults }: Point): number {
+    return faults.length > 0 ? 1 : this.#experiment.rounds
+  }
+
+  /** Whether the description sets the length of a point's slices. */
+  #hasGivenLength(index: number): boolean {
+    const { cases, points } = this.#experiment
+    const found = cases.find((one) => one.points.some((point) => point === points[index]))
+    return found?.settings.seconds !== undefined
+  }
+
+  #problem({ name: contender }: OurContender, what: string): void {
+    if (!this.#problems.has(`${contender} ${what}`)) this.#options.recorder.problem({ contender, what })
+    this.#problems.add(`${contender} ${what}`)
+  }
+
+  #recordOf({ name, title, replication, readsAt, consistency }: OurContender): SystemRecord {
+    const { points, costs } = this.#experiment
+    const durabilities = new Set(points.map(({ durability }) => durability))
+    return {
+      id: name,
+      title,
+      kind: 'catenary',
+      version: 'simulated',
+      replicas: Math.max(...points.map(({ replicas }) => replicas)),
+      durability: `${[...durabilities].join(' or ')}, on simulated disks`,
+      flags: [`--replication ${replication}`, '--group-commit-ms 0', costsText(costs ?? DEFAULT_COSTS)],
+      client: `the native client, with ${consistency} reads at ${readsAt === 'any' ? 'any replica' : `the ${readsAt}`}`,
+    }
+  }
+}
+
+function withFewerRecords(point: Point): Point {
+  const { workload } = point
+  const recordCount = Math.min(RECORDS_MAX.count, Math.floor(RECORDS_MAX.bytes / workload.valueBytes))
+  return workload.recordCount <= recordCount ? point : { ...point, workload: { ...workload, recordCount } }
+}
+
+/** Groups the points that differ only in their load, so that they can use the same cluster. */
+function groupsOf(points: readonly Point[]): Point[][] {
+  const groups = new Map<string, Point[]>()
+  for (const point of points) {
+    const { recordCount, valueBytes } = point.workload
+    const key = JSON.stringify({ ...point, x: 0, loop: 0, sliceMs: 0, workload: [recordCount, valueBytes] })
+    groups.set(key, [...(groups.get(key) ?? []), point])
+  }
+  return [...groups.values()]
+}

@@ -1,0 +1,32 @@
+/**
+ * The length of a simulated slice. Each request costs real time, so a slice is shortened where the rate is
+ * high. It stays long against the delays of the links.
+ */
+import type { Point } from '../experiment/experiment.ts'
+
+/** A slice may end when it has this many requests. */
+const REQUESTS = 2000
+/** A client with many requests in flight reads from one replica for 20 ms, so a slice is longer than that. */
+const SLICE_MS_MIN = 40
+/** A slice lasts for at least this many delays of its slowest link. */
+const DELAYS_MIN = 4
+/** Each slot of a closed loop sends at least this many requests in a slice. */
+const ROUNDS_MIN = 4
+
+export function shortestSliceMs({ network, sliceMs }: Point): number {
+  const delaysMs = network.links.map(({ delayMs }) => DELAYS_MIN * delayMs)
+  return Math.min(sliceMs, Math.max(SLICE_MS_MIN, ...delaysMs))
+}
+
+/** The length is the same for all contenders, because in an overload the latencies grow with it. */
+export const openSliceMs = (point: Point, { perSecond }: { readonly perSecond: number }): number =>
+  Math.max(shortestSliceMs(point), Math.min(point.sliceMs, (1000 * REQUESTS) / perSecond))
+
+/** @param loop.perSecond - the rate that a shorter slice has shown. */
+export function closedSliceMs(
+  point: Point,
+  loop: { readonly outstanding: number; readonly perSecond: number },
+) {
+  if (loop.perSecond === 0) return point.sliceMs
+  return Math.max(openSliceMs(point, loop), (1000 * ROUNDS_MIN * loop.outstanding) / loop.perSecond)
+}
