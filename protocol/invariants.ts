@@ -26,6 +26,8 @@ export const INVARIANTS = {
   ServingNeverEmpty: 'a configuration never loses its last serving member',
   TwoServeOn: 'a member is demoted for slowness only if two others go on serving',
   HandoffBeforeServing: 'a joiner serves only after its predecessor handed off in that epoch',
+  ValidMeansSynced: 'a key is valid at a Hermes member only if every member has synced that write or a newer one',
+  OneValuePerTag: 'two Hermes members never hold different values of a key under one tag',
   ElectionSafety: 'at most one leader is elected in a term',
   LeaderAppendOnly: 'a leader never overwrites or deletes entries of its log',
   LogMatching: 'two logs that agree on an entry’s index and term agree on all before it',

@@ -151,6 +151,14 @@ export const PROTOCOLS = {
   },
   abd: { summary: 'a majority quorum without a leader', ...ABD },
   'abd-no-write-back': { summary: 'NOT linearizable: ABD whose reads never write back', ...ABD },
+  hermes: {
+    summary: 'local reads, and writes in one round from any member to all',
+    writers: 'any',
+    readers: 'any',
+    members: 'managed',
+    operations: ['get', 'put', 'delete', 'conditions', 'append', 'prepend', 'increment', 'get-and-set'],
+    tickMs: CHAIN_TICK_MS,
+  },
 } as const satisfies Record<string, ProtocolTraits>
 
 /** The name of a protocol, as in `--replication`. */

@@ -5,6 +5,7 @@ import { hasFixedMembers, PROTOCOLS, type Replication, supports } from '../proto
 import type { HostOptions, ReplicaHost, ReplicationProtocol } from '../server/hosting/replica-host.ts'
 import { AbdHost } from './abd/host.ts'
 import { ChainHost } from './chain/host.ts'
+import { HermesHost } from './hermes/host.ts'
 import { PrimaryBackupHost } from './primary-backup/host.ts'
 import { QuorumHost } from './quorum/quorum-host.ts'
 import { holdsProgram } from './quorum/quorum-log.ts'
@@ -24,6 +25,7 @@ const HOSTS: Record<Replication, (options: HostOptions, rngFor: RngFor) => Repli
   'primary-backup-local': (options) => new PrimaryBackupHost({ ...options, localReads: true }),
   abd: (options) => new AbdHost({ ...options, writesBack: true }),
   'abd-no-write-back': (options) => new AbdHost({ ...options, writesBack: false }),
+  hermes: (options) => new HermesHost(options),
 }
 
 export const protocolNamed = (name: Replication, rngFor: RngFor): ReplicationProtocol => ({

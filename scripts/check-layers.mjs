@@ -63,6 +63,7 @@ const CORES = [
   'coordinator/manager',
   'client/core',
   'replication/abd/core',
+  'replication/hermes/core',
   'sim/checker',
 ]
 

@@ -35,6 +35,7 @@ import { Observer } from './observer/observer.ts'
 import type { ClusterView } from './observer/view.ts'
 import { SimOperator } from './operator.ts'
 import { PlainGroups } from './plain-groups.ts'
+import { HermesGroups } from './hermes-groups.ts'
 import { PrimaryBackupGroups } from './primary-backup-groups.ts'
 import { QuorumGroups } from './quorum-groups.ts'
 import type { SimulationFailure } from './result.ts'
@@ -130,6 +131,7 @@ const GROUPS: {
   abd: AbdGroups,
   'abd-no-write-back': AbdGroups,
   'primary-backup': PrimaryBackupGroups,
+  hermes: HermesGroups,
   'primary-backup-local': PrimaryBackupGroups,
 }
 

@@ -3,6 +3,7 @@ import { CHAIN_RULES } from './chain-rules.ts'
 import { DELEGATION_RULES } from './delegation-rules.ts'
 import { EXPIRY_RULES } from './expiry-rules.ts'
 import { HEALTH_RULES } from './health-rules.ts'
+import { HERMES_RULES } from './hermes-rules.ts'
 import { LEASE_RULES } from './lease-rules.ts'
 import { ORDER_RULES } from './order-rules.ts'
 import { PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
@@ -24,6 +25,7 @@ export const BROKEN_RULES = {
   ...SUSPENSION_RULES,
   ...HEALTH_RULES,
   ...PRIMARY_BACKUP_RULES,
+  ...HERMES_RULES,
   ...RAFT_RULES,
   ...ABD_RULES,
   ...ZNODE_RULES,

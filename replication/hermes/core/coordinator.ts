@@ -1,0 +1,247 @@
+/**
+ * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). It waits until the key is valid,
+ * stores the new value under a higher tag, and sends an INV to all. With every ACK, it answers and sends a VAL.
+ *
+ * Departs: all waiting updates of a key share one round, so that a hot key takes more than one write in a
+ * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may take
+ * effect one directly after the other.
+ */
+import { type EvaluationContext, evaluate } from '../../../chain/commands/evaluate.ts'
+import { failure, refuseWriteFields } from '../../../chain/commands/refusals.ts'
+import type { Failure, WriteCommand, WriteResult } from '../../../protocol/commands.ts'
+import { asMillis, type RequestId } from '../../../protocol/ids.ts'
+import { type Register, versionedOf, writtenResultOf } from '../../leaderless/register.ts'
+import { type Tag, versionOfTag } from '../../leaderless/tag.ts'
+import { COUNTER_MAX, OVERHEAD_BYTES, RMWS_PER_ROUND_MAX, WRITE_STEP } from './limits.ts'
+import { batchFor, bytesOf } from './links.ts'
+import { answerAsMember, forgetUpdate, refuseClient, releaseReads } from './reads.ts'
+import {
+  addBusyKey,
+  type BusyKey,
+  type Hermes,
+  type Outbox,
+  type Round,
+  takeWhile,
+  type Update,
+} from './state.ts'
+
+type Answer = Round['answers'][number]
+
+export function onWrite(state: Hermes, request: RequestId, command: WriteCommand, out: Outbox): void {
+  const refusal = refuseClient(state) ?? refuseWriteFields(command, state.limits) ?? refuseOverload(state)
+  if (refusal !== null) return out.reply(request, refusal)
+  if (!('key' in command)) return out.reply(request, failure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
+  const { key } = command
+  const known = state.keys.get(key)
+  const register = known?.register ?? state.registers.newest(key)
+  if (register.tag.counter >= COUNTER_MAX)
+    return out.reply(request, failure('TOO_LARGE', 'the key has used up its versions; use another key'))
+  const busy = known ?? addBusyKey(state, key, register)
+  if (known === undefined) state.due.push(busy)
+  const bytes = OVERHEAD_BYTES + key.length + ('value' in command ? (command.value?.length ?? 0) : 0)
+  state.updateCount++
+  state.updateBytes += bytes
+  // A delete is a read-modify-write, because its answer says whether the key existed.
+  const isPlain = command.type === 'put' && command.condition === null
+  const queue = isPlain ? busy.writes : busy.rmws
+  queue.push({ request, command, bytes, aborts: 0 })
+}
+
+function refuseOverload({ updateCount, updateBytes, limits, self, chain }: Hermes): Failure | null {
+  if (updateCount < limits.dirtyEntriesMax && updateBytes < limits.dirtyBytesMax) return null
+  return failure('OVERLOADED', `${self}: ${updateCount} writes of ${chain} wait; try again later`)
+}
+
+/** Begins the rounds of the writes that have just arrived for valid keys. */
+export function beginDue(state: Hermes, out: Outbox): void {
+  if (state.due.length === 0) return
+  for (const busy of state.due.splice(0)) if (busy.isValid) beginNext(state, busy, out)
+}
+
+/** Makes a key valid, and serves what has waited for that. */
+export function validate(state: Hermes, busy: BusyKey, out: Outbox): void {
+  busy.isValid = true
+  releaseReads(state, busy, out)
+  beginNext(state, busy, out)
+}
+
+/** Begins the next round of a valid key, or stops tracking the key if no update waits. */
+function beginNext(state: Hermes, busy: BusyKey, out: Outbox): void {
+  while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
+    busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
+    if (busy.hadRmws) beginRmws(state, busy, out)
+    else beginWrites(state, busy)
+  }
+  if (busy.isValid) state.keys.delete(busy.key)
+}
+
+function beginWrites(state: Hermes, busy: BusyKey): void {
+  // Rule: hermes-write-ties-with-rmw
+  const step = WRITE_STEP
+  let { tag, value } = busy.register
+  let counter = tag.counter + step
+  const answers: Answer[] = []
+  for (const update of busy.writes) {
+    tag = ownTag(state, counter++)
+    if (update.command.type === 'put') value = update.command.value
+    answers.push({ update, result: writtenResultOf(tag) })
+  }
+  busy.writes = []
+  beginRound(state, busy, { tag, value, isRmw: false }, answers)
+}
+
+/**
+ * Evaluates the waiting read-modify-writes one after the other. Of the rounds that race from one value, that
+ * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the same
+ * busy member could win every time.
+ */
+function beginRmws(state: Hermes, busy: BusyKey, out: Outbox): void {
+  const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
+  const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
+  let { register } = busy
+  let counter = register.tag.counter + (aborts === 0 ? 0 : RMWS_PER_ROUND_MAX + aborts - updates.length)
+  const answers: Answer[] = []
+  for (const update of updates) {
+    const tag = ownTag(state, counter + 1)
+    const { writes, result } = evaluate(update.command, contextOf(state, register, tag))
+    const [write] = writes
+    if (write !== undefined) {
+      register = { tag, value: write.value, isRmw: true }
+      counter++
+    }
+    // An update that changes nothing, such as one whose condition fails, is a read of the valid value.
+    if (register === busy.register) answerAsMember(state, update.request, result, update, out)
+    else answers.push({ update, result })
+  }
+  if (answers.length > 0) beginRound(state, busy, register, answers)
+}
+
+const contextOf = ({ limits }: Hermes, register: Register, tag: Tag): EvaluationContext => ({
+  newest: () => versionedOf(register),
+  seq: versionOfTag(tag),
+  wallMs: asMillis(0),
+  limits,
+  keepsResult: false,
+  call: () => {
+    throw new RangeError('a program names no single key, so `onWrite` has refused it')
+  },
+})
+
+/**
+ * Returns a tag that no other write of the key has. It names the epoch, because a server that joins again has
+ * forgotten its counters. The server's incarnation would not do: it can be dropped and join without a restart.
+ */
+function ownTag({ config, position }: Hermes, counter: number): Tag {
+  // Rule: hermes-tag-without-epoch
+  const incarnation = config?.epoch ?? 0
+  return { counter, incarnation, member: position }
+}
+
+function beginRound(state: Hermes, busy: BusyKey, register: Register, answers: readonly Answer[]): void {
+  state.registers.put(busy.key, register)
+  busy.register = register
+  busy.isValid = false
+  openRound(state, busy, answers)
+}
+
+/** Opens a round for the newest register of an invalid key. Without answers, it is a replay (Hermes §3.4). */
+export function openRound(state: Hermes, busy: BusyKey, answers: readonly Answer[]): void {
+  const { key, register } = busy
+  const round: Round = {
+    number: ++state.lastRound,
+    key,
+    register,
+    tag: register.tag,
+    answers,
+    acks: 0,
+    isOvertaken: false,
+    sentAtMs: null,
+    sentAfterProbe: 0,
+  }
+  busy.round = round
+  state.rounds.set(round.number, round)
+  queueRound(state, round)
+}
+
+/** Queues a round for the peers and for the own disk. The INV does not wait for the own sync. */
+export function queueRound(state: Hermes, round: Round): void {
+  // Rule: hermes-answer-before-own-sync
+  const syncPoint = state.registers.syncPoint
+  state.unsent.push(round)
+  state.unsynced.push({ round, syncPoint })
+}
+
+/** Counts this member's own ACK for each round that its log has synced. */
+export function acknowledgeOwn(state: Hermes, out: Outbox): void {
+  if (state.unsynced.length === 0) return
+  const { durable } = state.registers
+  for (const { round } of takeWhile(state.unsynced, ({ syncPoint }) => syncPoint <= durable))
+    if (state.rounds.has(round.number)) onAck(state, round, 1 << state.position, out)
+}
+
+/**
+ * Counts the ACK of the member with this bit, and ends the round once all have acknowledged. A write that was
+ * overtaken succeeds, too: it took effect just before the higher one, and nobody ever reads it.
+ */
+export function onAck(state: Hermes, round: Round, bit: number, out: Outbox): void {
+  round.acks |= bit
+  if (round.acks >>> 0 !== 2 ** (state.peers.length + 1) - 1) return
+  succeed(state, round, out)
+  const busy = state.keys.get(round.key)
+  if (busy === undefined) return
+  const isNewest = busy.round === round
+  if (isNewest) {
+    busy.round = null
+    busy.coordinator = null
+    busy.invalidSinceMs = state.nowMs
+  }
+  // Rule: hermes-overtaken-write-validates
+  if (!isNewest || round.isOvertaken) return
+  for (const peer of state.peers) batchFor(peer).vals.push(round)
+  validate(state, busy, out)
+}
+
+/**
+ * Counts the ACK of a member that has a higher tag. The round then does not validate its key.
+ *
+ * Departs: in the paper, it does so unless the higher INV has reached the coordinator. That is too early:
+ * 1. n1 writes x, and n2 writes y with a higher tag. n2 acknowledges x, but its INV of y to n1 is late.
+ * 2. n1 validates x, and begins to increment it. That tag is higher than the tag of y.
+ * 3. n1 acknowledges y as an older write. n2 validates y, and a client reads it.
+ * 4. The increment commits on top of x, although y was read after x had been written.
+ */
+export function onOvertakenAck(state: Hermes, round: Round, bit: number, out: Outbox): void {
+  // Rule: hermes-ack-hides-higher-tag
+  round.isOvertaken = true
+  onAck(state, round, bit, out)
+}
+
+/** Ends a round, and answers its clients. */
+export function succeed(state: Hermes, round: Round, out: Outbox): void {
+  closeRound(state, round)
+  for (const { update, result } of round.answers) answerUpdate(state, update, result, out)
+  state.counters.writes += round.answers.length
+}
+
+export function answerUpdate(state: Hermes, update: Update, result: WriteResult | Failure, out: Outbox): void {
+  forgetUpdate(state, update)
+  out.reply(update.request, result)
+}
+
+/**
+ * Ends the round of a read-modify-write that a higher tag has overtaken (Hermes §3.6). Its clients are not
+ * told. If the higher write dies with its members, another member may still replay the aborted one. Once the
+ * key is valid here, that is over, and the updates are evaluated again.
+ */
+// Rule: hermes-abort-is-told
+export function abort(state: Hermes, busy: BusyKey, round: Round, _out: Outbox): void {
+  closeRound(state, round)
+  const updates = round.answers.map(({ update }) => update)
+  for (const update of updates) update.aborts++
+  busy.rmws.unshift(...updates)
+}
+
+export function closeRound(state: Hermes, round: Round): void {
+  state.rounds.delete(round.number)
+  if (round.sentAtMs !== null) state.inFlightBytes -= bytesOf(round)
+}

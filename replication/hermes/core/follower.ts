@@ -1,0 +1,68 @@
+/** What a member does with the INVs and VALs of other coordinators (Hermes §3.2, §3.6). */
+import type { Key } from '../../../protocol/ids.ts'
+import type { Register } from '../../leaderless/register.ts'
+import { compareTags, sameTag } from '../../leaderless/tag.ts'
+import { abort, closeRound, succeed, validate } from './coordinator.ts'
+import { replyWhenSynced, sendInv } from './links.ts'
+import { type Invalidation, NO_ROUND, type Validation } from './messages.ts'
+import { addBusyKey, type BusyKey, type Hermes, type Outbox, type Peer } from './state.ts'
+
+export function onInv(state: Hermes, peer: Peer, inv: Invalidation, out: Outbox): void {
+  const { number, key, register } = inv
+  if (state.registers.put(key, register)) {
+    const busy = invalidate(state, key, register, out)
+    busy.coordinator = peer
+    busy.coordinatorRound = number
+    if (number !== NO_ROUND) acknowledge(state, peer, number)
+    return
+  }
+  if (number === NO_ROUND) return
+  const own = state.registers.newest(key)
+  if (compareTags(register.tag, own.tag) < 0) return onOlderInv(state, peer, inv, own, out)
+  // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed it
+  // meanwhile, it would take effect twice. So only the own round may commit it.
+  // Rule: hermes-own-rmw-replayed
+  if (register.isRmw && (state.keys.get(key)?.round?.answers.length ?? 0) > 0) return
+  acknowledge(state, peer, number)
+}
+
+function acknowledge(state: Hermes, peer: Peer, number: number): void {
+  // Rule: hermes-ack-before-sync
+  const syncPoint = state.registers.syncPoint
+  replyWhenSynced(state, { type: 'ack', peer, number, syncPoint })
+}
+
+function onOlderInv(state: Hermes, peer: Peer, inv: Invalidation, own: Register, out: Outbox): void {
+  // A read-modify-write must not commit, because the higher one may come from the same value. The INV of the
+  // higher one aborts it.
+  // Rule: hermes-old-rmw-acked
+  if (inv.register.isRmw) return sendInv(state, peer, { number: NO_ROUND, key: inv.key, register: own }, out)
+  // This member does not store the older write. So its ACK vouches for the newer one, and waits for its sync.
+  // Rule: hermes-old-ack-before-sync
+  const syncPoint = state.registers.syncPoint
+  replyWhenSynced(state, { type: 'overtaken', peer, number: inv.number, syncPoint })
+}
+
+/** Makes a key invalid, because a register with a higher tag was just stored. */
+export function invalidate(state: Hermes, key: Key, register: Register, out: Outbox): BusyKey {
+  const busy = state.keys.get(key) ?? addBusyKey(state, key, register)
+  const { round } = busy
+  busy.register = register
+  busy.isValid = false
+  busy.round = null
+  busy.coordinator = null
+  busy.invalidSinceMs = state.nowMs
+  // The own round of a plain write goes on. A replay has become needless.
+  if (round?.answers.length === 0) closeRound(state, round)
+  else if (round?.register.isRmw) abort(state, busy, round, out)
+  return busy
+}
+
+export function onVal(state: Hermes, { key, tag }: Validation, out: Outbox): void {
+  const busy = state.keys.get(key)
+  if (busy === undefined || busy.isValid || !sameTag(tag, busy.register.tag)) return
+  // An own round for this tag has been finished by another member.
+  if (busy.round !== null) succeed(state, busy.round, out)
+  busy.round = null
+  validate(state, busy, out)
+}

@@ -1,0 +1,17 @@
+/** The limits of Hermes. The others are the chain's (chain/limits.ts), so that a comparison is fair. */
+
+/** Most read-modify-writes of one key that share a round. */
+export const RMWS_PER_ROUND_MAX = 32
+
+/**
+ * What a plain write adds to the counter of its key. A round of read-modify-writes always adds less, so that
+ * a write which races with it wins (Hermes §3.6). Departs: the paper adds 2 and 1, because it has one
+ * operation in a round.
+ */
+export const WRITE_STEP = 2 * RMWS_PER_ROUND_MAX
+
+/** A key whose counter has come this far takes no more writes, because a version must stay below 2^53. */
+export const COUNTER_MAX = 2 ** 37 - 2 ** 24
+
+/** What a request or a round costs in memory and in a message, beside its key and value. */
+export const OVERHEAD_BYTES = 200

@@ -1,0 +1,118 @@
+/**
+ * Follows the manager's configurations, and reports to it. The manager treats the group as a chain: a server
+ * is first the joiner, then a member that does not serve, and then one that does. The order of the members
+ * means nothing here.
+ */
+import { failure } from '../../../chain/commands/refusals.ts'
+import { describe } from '../../../chain/configuration.ts'
+import { type ChainConfig, memberOf, positionOf, servingMembers } from '../../../protocol/chain-config.ts'
+import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import { answerUpdate } from './coordinator.ts'
+import { beginCopy } from './copy.ts'
+import { newPeer, sendProbe } from './links.ts'
+import { restartRounds, stalledPeer } from './repair.ts'
+import { type Hermes, isJoiner, isReady, type Outbox, selfMember, type Update } from './state.ts'
+
+export function onConfig(state: Hermes, config: ChainConfig, out: Outbox): void {
+  const before = state.config
+  if (config.chain !== state.chain || config.epoch <= (before?.epoch ?? -1)) return
+  state.config = config
+  takePart(state, before, config, out)
+  out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(state)}`)
+  if (state.phase === 'out') return
+  if (state.phase === 'serving') state.registers.setMemberEpoch(config.epoch)
+  state.position = positionOf(config, state.self)
+  state.peers = config.members.flatMap(({ server }, at) => (server === state.self ? [] : newPeer(server, at)))
+  state.copy.asked = null
+  restartRounds(state)
+  sendProbe(state)
+}
+
+function takePart(state: Hermes, before: ChainConfig | null, config: ChainConfig, out: Outbox): void {
+  const member = selfMember(state)
+  if (member === null) return retire(state, 'is no longer a member', out)
+  if (!member.serving) {
+    const isCopying = state.phase === 'copying' || state.phase === 'copied'
+    if (isCopying && hasSurvivor(before, config)) return
+    retire(state, 'joins anew', out)
+    beginCopy(state)
+  } else if (state.phase === 'copied') state.phase = 'serving'
+  else if (state.phase === 'copying') retire(state, 'has not copied the store', out)
+  else if (state.phase === 'out' && mayServeOwnStore(state, config)) {
+    state.phase = 'serving'
+    state.registers.setMemberEpoch(config.epoch)
+    state.readyAt = state.registers.syncPoint
+  }
+}
+
+/**
+ * Whether a member serves in both configurations. If not, one has returned alone in between. It has then made
+ * writes valid that a copy from before may lack.
+ */
+// Rule: hermes-copy-outlives-return
+const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =>
+  before !== null &&
+  servingMembers(before).some(({ server, incarnation }) => memberOf(config, server)?.incarnation === incarnation)
+
+/**
+ * Whether this member may serve without a copy: the group is new, or this member returns alone after all have
+ * failed. It has synced every write that was answered or read. All that it has is then valid, because nobody
+ * else has to acknowledge it. So validity is never stored.
+ */
+const mayServeOwnStore = ({ registers }: Hermes, config: ChainConfig): boolean =>
+  servingMembers(config).length === 1 || registers.syncPoint === 0
+
+/** Stops taking part, and fails all requests. Only a write that never had a round certainly has no effect. */
+export function retire(state: Hermes, reason: string, out: Outbox): void {
+  const message = `${state.self} ${reason} (${state.chain})`
+  const refusal = failure('NOT_SERVING', message)
+  const doubt = failure('CONNECTION_LOST', `${message}; the write may have happened`)
+  const fail = (update: Update) => answerUpdate(state, update, update.aborts > 0 ? doubt : refusal, out)
+  for (const { answers } of state.rounds.values())
+    for (const { update } of answers) answerUpdate(state, update, doubt, out)
+  for (const { reads, writes, rmws } of state.keys.values()) {
+    for (const request of reads) out.reply(request, refusal)
+    for (const update of [...writes, ...rmws]) fail(update)
+  }
+  for (const { request, update } of state.unconfirmed.splice(0))
+    if (update === null) out.reply(request, refusal)
+    else fail(update)
+  state.phase = 'out'
+  state.peers = []
+  state.copy.asked = null
+  state.keys.clear()
+  state.rounds.clear()
+  state.due = []
+  state.waitingReads = 0
+  restartRounds(state)
+}
+
+export function roleOf(state: Hermes): string {
+  if (state.phase === 'out') return isJoiner(state) ? 'joining' : 'none'
+  return state.phase === 'serving' ? 'member' : 'member, not serving yet'
+}
+
+/** Sends this member's report to the manager, if it has changed. */
+export function sendReport(state: Hermes, out: Outbox): void {
+  const { config, lastReport, self, incarnation } = state
+  const said = reportedState(state)
+  if (config === null || said === null) return
+  const suspects = stalledPeer(state)
+  if (lastReport?.epoch === config.epoch && lastReport.state === said && lastReport.suspects === suspects)
+    return
+  state.lastReport = { server: self, incarnation, epoch: config.epoch, state: said, suspects }
+  out.report(state.lastReport)
+}
+
+function reportedState(state: Hermes): ReplicaReport['state'] | null {
+  // A copy is right only if all writes reach the new member meanwhile. So it asks to be a member at once.
+  if (isJoiner(state)) return 'synced'
+  const member = selfMember(state)
+  if (member === null) return null
+  if (member.leaving)
+    return state.updateCount + state.waitingReads + state.unconfirmed.length === 0 ? 'left' : 'member'
+  if (state.phase === 'out') return 'failed'
+  if (state.phase === 'copied' && isReady(state)) return 'serving'
+  // The first member has no role of its own, so it has nothing to finish before the order changes.
+  return state.config?.yielding && state.position === 0 ? 'yielded' : 'member'
+}

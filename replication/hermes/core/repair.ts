@@ -1,0 +1,67 @@
+/** Recovers from lost messages and lost coordinators (Hermes §3.4). */
+import type { ServerId } from '../../../protocol/ids.ts'
+import { openRound, queueRound } from './coordinator.ts'
+import { oldestRound, sendInv, sendProbe } from './links.ts'
+import type { BusyKey, Hermes, Outbox, Peer } from './state.ts'
+
+/** Replays the keys whose VALs will not come, and sends a probe if anything else has waited too long. */
+export function repairOnTick(state: Hermes): void {
+  const isOld = (sinceMs: number | null | undefined) =>
+    state.nowMs - (sinceMs ?? state.nowMs) >= state.limits.retryMs
+  let isStuck =
+    state.unconfirmed.length > 0 ||
+    isOld(oldestRound(state)?.sentAtMs) ||
+    isOld(state.copy.asked?.atMs) ||
+    state.peers.some(({ owesSinceMs }) => isOld(owesSinceMs))
+  for (const busy of state.keys.values()) {
+    if (busy.isValid || busy.round !== null || !isOld(busy.invalidSinceMs)) continue
+    if (isAbandoned(busy)) openRound(state, busy, [])
+    else isStuck = true
+  }
+  if (isStuck) sendProbe(state)
+}
+
+/** Whether no round is known that would validate an invalid key. */
+const isAbandoned = ({ coordinator, coordinatorRound }: BusyKey): boolean =>
+  coordinator === null || coordinator.oldestOpen > coordinatorRound
+
+/** Repeats the INVs that were sent before a probe, and that the peer has not acknowledged before its echo. */
+export function onEcho(state: Hermes, peer: Peer, echo: number, out: Outbox): void {
+  peer.echoed = Math.max(peer.echoed, echo)
+  peer.owesSinceMs = echo < state.lastProbe ? state.nowMs : null
+  // An earlier echo may have caused a repetition that this one cannot know of.
+  if (echo <= peer.repeatedAfterProbe) return
+  for (const round of state.rounds.values()) {
+    if (round.sentAtMs === null || round.sentAfterProbe >= echo) break
+    if ((round.acks & peer.bit) !== 0) continue
+    peer.repeatedAfterProbe = state.lastProbe
+    sendInv(state, peer, round, out)
+  }
+}
+
+/**
+ * Begins all open rounds again in a new epoch, and replays the other invalid keys, whose coordinators may be
+ * gone. The ACKs of the old epoch are forgotten:
+ * 1. n1 and n3 each append to the same value. The tag of n3 is higher, so n3 will never acknowledge n1's INV.
+ * 2. n2 acknowledges the INV of n1, and then takes that of n3.
+ * 3. n3 is dropped. With the old ACK, n1 commits its append. Then n2 replays that of n3, which replaces it.
+ */
+export function restartRounds(state: Hermes): void {
+  state.unsent = []
+  state.unsynced = []
+  state.replies = []
+  state.inFlightBytes = 0
+  for (const round of state.rounds.values()) {
+    // Rule: hermes-acks-outlive-epoch
+    round.acks = 0
+    round.isOvertaken = false
+    round.sentAtMs = null
+    queueRound(state, round)
+  }
+  for (const busy of state.keys.values()) if (!busy.isValid && busy.round === null) openRound(state, busy, [])
+}
+
+/** Returns a peer that has not echoed a probe for some seconds, or null. */
+export function stalledPeer({ peers, nowMs, limits }: Hermes): ServerId | null {
+  return peers.find(({ owesSinceMs }) => nowMs - (owesSinceMs ?? nowMs) >= limits.stallMs)?.server ?? null
+}
