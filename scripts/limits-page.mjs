@@ -50,6 +50,10 @@ const SECTIONS = {
     ['replication/abd', 'inFlightBytesMax', 'unanswered requests to one other member'],
     ['replication/abd', 'giveUpMs', 'the time for which an operation waits for a majority'],
   ],
+  'A Hermes group (for comparison), beside the limits of a chain': [
+    ['replication/hermes', 'MEMBERS_MAX', 'members of the group'],
+    ['replication/hermes', 'RMWS_PER_ROUND_MAX', 'read-modify-writes of one key that share a round'],
+  ],
   Leases: [
     ['protocol', 'LEASE_MS', 'the shortest lease'],
     ['protocol', 'FAR_LEASE_MS_MAX', 'a lease where the coordinators are far'],

@@ -15,7 +15,10 @@ export const HERMES_RULES = {
   'hermes-read-without-lease': told('a Hermes member answers a read only under its lease', () => true),
   'hermes-no-fence': told('a Hermes member drops the messages of other epochs', () => false),
   'hermes-ack-before-sync': told('an ACK waits for the sync of its write', () => 0),
-  'hermes-old-ack-before-sync': told('the ACK of an older write waits for the sync of the newer one', () => 0),
+  'hermes-old-ack-before-sync': told(
+    'the ACK of an older write waits for the sync of the newer one',
+    () => 0,
+  ),
   'hermes-answer-before-own-sync': told('the coordinator of a write answers after its own sync', () => 0),
   'hermes-overtaken-write-validates': told('an overtaken write does not validate its key', () => false),
   'hermes-ack-hides-higher-tag': told('an ACK says whether its sender has a higher tag', 'remove'),

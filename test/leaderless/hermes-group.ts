@@ -108,8 +108,8 @@ export class HermesGroup extends Stage<string, HermesMessage> {
   // The manager.
 
   /**
-   * Writes the next configuration, such as `n1 n2 n3*`. A star marks a member that does not serve yet. The lease
-   * of a member that is dropped ends first.
+   * Writes the next configuration, such as `n1 n2 n3*`. A star marks a member that does not serve yet. The
+   * lease of a member that is dropped ends first.
    *
    * @param told - the servers that learn of it now. Default: its members.
    */
@@ -119,8 +119,7 @@ export class HermesGroup extends Stage<string, HermesMessage> {
       return { server: self, incarnation, serving: !word.endsWith('*'), leaving: false }
     })
     this.config = { ...this.config, epoch: asEpoch(this.config.epoch + 1), members }
-    for (const name of this.names)
-      if (memberOf(this.config, asServerId(name)) === null) this.endLease(name)
+    for (const name of this.names) if (memberOf(this.config, asServerId(name)) === null) this.endLease(name)
     for (const name of told ?? members.map(({ server }) => server)) this.tell(name)
   }
 
@@ -160,7 +159,8 @@ export class HermesGroup extends Stage<string, HermesMessage> {
   /** Records a call, and returns its event for a core. */
   call(input: KvInput): Extract<HermesEvent, { type: 'read' | 'write' }> {
     const request = this.begin(input)
-    if (input.f !== 'get') return { type: 'write', request, owner: '', identity: null, command: commandOf(input) }
+    if (input.f !== 'get')
+      return { type: 'write', request, owner: '', identity: null, command: commandOf(input) }
     return { type: 'read', request, command: { type: 'get', keys: [asKey(input.key)] }, options: STRONG_READ }
   }
 
@@ -194,5 +194,8 @@ function commandOf(input: KvInput): WriteCommand {
   if (input.f === 'put') return { ...put, condition: null }
   assert('value' in input.expect, 'the history has no versions')
   const expected = input.expect.value
-  return { ...put, condition: expected === null ? { type: 'absent' } : { type: 'value', value: bytesOf(expected) } }
+  return {
+    ...put,
+    condition: expected === null ? { type: 'absent' } : { type: 'value', value: bytesOf(expected) },
+  }
 }

@@ -35,7 +35,9 @@ function dropN3(group: HermesGroup): void {
   group.configure('n1 n2', group.names)
 }
 
-/** Lets n3 join, copy the store of n2, and serve. Only the servers in `told` learn of that from the manager. */
+/**
+ * Lets n3 join, copy the store of n2, and serve. Only the servers in `told` learn of that from the manager.
+ */
 function joinN3(group: HermesGroup, isLost: (parcel: HermesParcel) => boolean, told = group.names): void {
   group.configure('n1 n2 n3*', told)
   group.settle(isLost)
@@ -135,7 +137,8 @@ export const HERMES_STORIES: Stories = {
 
   'the replay of an own open read-modify-write gets no ACK': story(12, (group) => {
     const hasVal = ({ message }: HermesParcel) => message.type === 'batch' && message.vals.length > 0
-    const isLost = (parcel: HermesParcel) => link('n3', 'n1')(parcel) || (parcel.to === 'n1' && hasVal(parcel))
+    const isLost = (parcel: HermesParcel) =>
+      link('n3', 'n1')(parcel) || (parcel.to === 'n1' && hasVal(parcel))
     group.increment('n1', 1)
     group.settle(isLost)
     group.configure('n1 n2 n3') // n2 replays the increment and commits it, but n1 does not hear of that

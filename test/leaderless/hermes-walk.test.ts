@@ -1,4 +1,6 @@
-/** Random walks over bare Hermes cores, with lost, late and repeated messages, drops, joins and power cuts. */
+/**
+ * Random walks over bare Hermes cores, with lost, late and repeated messages, drops, joins and power cuts.
+ */
 import { expect, test } from 'vitest'
 import { type Member, memberOf } from '../../protocol/chain-config.ts'
 import { asServerId, type RequestId } from '../../protocol/ids.ts'
@@ -57,7 +59,8 @@ function walk(seed: number): void {
   const deliver = () => {
     if (group.wire.length === 0) return
     const drawn = rng.pick(group.wire)
-    const parcel = group.wire.find(({ from, to }) => keepsOrder && from === drawn.from && to === drawn.to) ?? drawn
+    const parcel =
+      group.wire.find(({ from, to }) => keepsOrder && from === drawn.from && to === drawn.to) ?? drawn
     if (!rng.chance(paces.get(parcel.from + parcel.to) ?? 1)) return
     if (keepsOrder || rng.chance(0.97)) group.wire.splice(group.wire.indexOf(parcel), 1)
     if (!rng.chance(lossShare)) group.deliverLate([parcel])

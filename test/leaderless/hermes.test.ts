@@ -66,7 +66,10 @@ test('the waiting writes of a hot key share one INV, and each gets a version of 
 test('a member whose increments are aborted wins against one that always has a full round', () => {
   const group = new HermesGroup()
   const add = (name: string, count: number) =>
-    group.iterate(name, ...Array.from({ length: count }, () => group.call({ f: 'increment', key: 'k', by: 1 })))
+    group.iterate(
+      name,
+      ...Array.from({ length: count }, () => group.call({ f: 'increment', key: 'k', by: 1 })),
+    )
   add('n3', 20 * RMWS_PER_ROUND_MAX)
   const weak = group.increment('n1', 1)
   for (let i = 0; i < 6; i++) hop(group)
@@ -78,7 +81,10 @@ test('a member whose increments are aborted wins against one that always has a f
 test('§8: without a lease, a read and a failed condition are answered once all peers confirm the epoch', () => {
   const group = new HermesGroup()
   group.endLease('n1')
-  const requests = [group.get('n1'), group.ask('n1', { f: 'cas', key: 'k', expect: { value: 'a' }, value: 'b' })]
+  const requests = [
+    group.get('n1'),
+    group.ask('n1', { f: 'cas', key: 'k', expect: { value: 'a' }, value: 'b' }),
+  ]
   group.roundTrip('n1', 'n2')
   expect(requests.map((request) => group.resultOf(request))).toEqual([null, null])
   group.roundTrip('n1', 'n3')

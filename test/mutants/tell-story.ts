@@ -1,6 +1,7 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
 import { ABD_STORIES } from '../leaderless/abd-stories.ts'
+import { HERMES_STORIES } from '../leaderless/hermes-stories.ts'
 import { PRIMARY_BACKUP_STORIES } from '../primary-backup/stories.ts'
 import { QUORUM_STORIES } from '../quorum/lease-stories.ts'
 import { LEASE_STORIES } from '../simulator/control/lease-stories.ts'
@@ -14,6 +15,7 @@ const stories = [
   PRIMARY_BACKUP_STORIES,
   QUORUM_STORIES,
   ABD_STORIES,
+  HERMES_STORIES,
 ].flatMap((some) => Object.entries(some))
 const story = stories.find(([one]) => one.startsWith(title))?.[1]
 if (story === undefined) throw new Error(`no story begins with "${title}"`)

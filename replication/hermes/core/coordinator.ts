@@ -1,10 +1,11 @@
 /**
- * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). It waits until the key is valid,
- * stores the new value under a higher tag, and sends an INV to all. With every ACK, it answers and sends a VAL.
+ * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). It waits until the key is
+ * valid, stores the new value under a higher tag, and sends an INV to all. With every ACK, it answers and
+ * sends a VAL.
  *
  * Departs: all waiting updates of a key share one round, so that a hot key takes more than one write in a
- * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may take
- * effect one directly after the other.
+ * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may
+ * take effect one directly after the other.
  */
 import { type EvaluationContext, evaluate } from '../../../chain/commands/evaluate.ts'
 import { failure, refuseWriteFields } from '../../../chain/commands/refusals.ts'
@@ -30,7 +31,8 @@ type Answer = Round['answers'][number]
 export function onWrite(state: Hermes, request: RequestId, command: WriteCommand, out: Outbox): void {
   const refusal = refuseClient(state) ?? refuseWriteFields(command, state.limits) ?? refuseOverload(state)
   if (refusal !== null) return out.reply(request, refusal)
-  if (!('key' in command)) return out.reply(request, failure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
+  if (!('key' in command))
+    return out.reply(request, failure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
   const { key } = command
   const known = state.keys.get(key)
   const register = known?.register ?? state.registers.newest(key)
@@ -92,8 +94,8 @@ function beginWrites(state: Hermes, busy: BusyKey): void {
 
 /**
  * Evaluates the waiting read-modify-writes one after the other. Of the rounds that race from one value, that
- * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the same
- * busy member could win every time.
+ * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the
+ * same busy member could win every time.
  */
 function beginRmws(state: Hermes, busy: BusyKey, out: Outbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
@@ -129,7 +131,8 @@ const contextOf = ({ limits }: Hermes, register: Register, tag: Tag): Evaluation
 
 /**
  * Returns a tag that no other write of the key has. It names the epoch, because a server that joins again has
- * forgotten its counters. The server's incarnation would not do: it can be dropped and join without a restart.
+ * forgotten its counters. The server's incarnation would not do: it can be dropped and join without a
+ * restart.
  */
 function ownTag({ config, position }: Hermes, counter: number): Tag {
   // Rule: hermes-tag-without-epoch
@@ -223,7 +226,12 @@ export function succeed(state: Hermes, round: Round, out: Outbox): void {
   state.counters.writes += round.answers.length
 }
 
-export function answerUpdate(state: Hermes, update: Update, result: WriteResult | Failure, out: Outbox): void {
+export function answerUpdate(
+  state: Hermes,
+  update: Update,
+  result: WriteResult | Failure,
+  out: Outbox,
+): void {
   forgetUpdate(state, update)
   out.reply(update.request, result)
 }

@@ -1,7 +1,7 @@
 /**
- * How a new member gets the store (Hermes §3.4, the *shadow replica*). It acknowledges writes like any member,
- * but serves no client. Meanwhile it copies the store of a serving member, one page at a time. A key that is
- * written during the copy arrives twice, and the higher tag wins.
+ * How a new member gets the store (Hermes §3.4, the *shadow replica*). It acknowledges writes like any
+ * member, but serves no client. Meanwhile it copies the store of a serving member, one page at a time. A key
+ * that is written during the copy arrives twice, and the higher tag wins.
  */
 import { invalidate } from './follower.ts'
 import type { CopyPage, CopyRequest } from './messages.ts'

@@ -19,8 +19,8 @@ export function onInv(state: Hermes, peer: Peer, inv: Invalidation, out: Outbox)
   if (number === NO_ROUND) return
   const own = state.registers.newest(key)
   if (compareTags(register.tag, own.tag) < 0) return onOlderInv(state, peer, inv, own, out)
-  // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed it
-  // meanwhile, it would take effect twice. So only the own round may commit it.
+  // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed
+  // it meanwhile, it would take effect twice. So only the own round may commit it.
   // Rule: hermes-own-rmw-replayed
   if (register.isRmw && (state.keys.get(key)?.round?.answers.length ?? 0) > 0) return
   acknowledge(state, peer, number)

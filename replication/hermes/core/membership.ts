@@ -9,6 +9,7 @@ import { type ChainConfig, memberOf, positionOf, servingMembers } from '../../..
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { answerUpdate } from './coordinator.ts'
 import { beginCopy } from './copy.ts'
+import { MEMBERS_MAX } from './limits.ts'
 import { newPeer, sendProbe } from './links.ts'
 import { restartRounds, stalledPeer } from './repair.ts'
 import { type Hermes, isJoiner, isReady, type Outbox, selfMember, type Update } from './state.ts'
@@ -31,7 +32,10 @@ export function onConfig(state: Hermes, config: ChainConfig, out: Outbox): void 
 function takePart(state: Hermes, before: ChainConfig | null, config: ChainConfig, out: Outbox): void {
   const member = selfMember(state)
   if (member === null) return retire(state, 'is no longer a member', out)
-  if (!member.serving) {
+  if (config.members.indexOf(member) >= MEMBERS_MAX) {
+    out.note(`takes no part, because Hermes has at most ${MEMBERS_MAX} members`)
+    retire(state, 'is one member too many', out)
+  } else if (!member.serving) {
     const isCopying = state.phase === 'copying' || state.phase === 'copied'
     if (isCopying && hasSurvivor(before, config)) return
     retire(state, 'joins anew', out)
@@ -52,7 +56,9 @@ function takePart(state: Hermes, before: ChainConfig | null, config: ChainConfig
 // Rule: hermes-copy-outlives-return
 const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =>
   before !== null &&
-  servingMembers(before).some(({ server, incarnation }) => memberOf(config, server)?.incarnation === incarnation)
+  servingMembers(before).some(
+    ({ server, incarnation }) => memberOf(config, server)?.incarnation === incarnation,
+  )
 
 /**
  * Whether this member may serve without a copy: the group is new, or this member returns alone after all have

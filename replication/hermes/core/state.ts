@@ -57,7 +57,8 @@ export interface Round extends Invalidation, Validation {
 }
 
 /**
- * A key that is invalid, or for which writes wait. Every other key is valid. The paper's states (Hermes §3.2):
+ * A key that is invalid, or for which writes wait. Every other key is valid. The paper's states (Hermes
+ * §3.2):
  * - *valid*: `isValid`.
  * - *invalid*: not valid, and no `round`.
  * - *write* and *replay*: a `round` with and without answers.

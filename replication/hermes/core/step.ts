@@ -5,7 +5,15 @@ import type { ProtocolEvent } from '../../base-host.ts'
 import { acknowledgeOwn, beginDue, onAck, onOvertakenAck, onWrite } from './coordinator.ts'
 import { onCopyPage, onCopyRequest, requestPage } from './copy.ts'
 import { onInv, onVal } from './follower.ts'
-import { batchFor, echoProbe, emptyBatch, releaseReplies, sendBatch, sendBatches, sendUnsent } from './links.ts'
+import {
+  batchFor,
+  echoProbe,
+  emptyBatch,
+  releaseReplies,
+  sendBatch,
+  sendBatches,
+  sendUnsent,
+} from './links.ts'
 import { onConfig, retire, sendReport } from './membership.ts'
 import type { Batch, HermesMessage } from './messages.ts'
 import { confirmAnswers, onRead } from './reads.ts'

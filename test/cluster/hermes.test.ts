@@ -1,0 +1,68 @@
+import { expect, test } from 'vitest'
+import { StoreError } from '../../protocol/errors.ts'
+import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+
+/** The values fill several pages of a copy. */
+const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)
+const contentOf = (key: string) => key.padEnd(10_000, '.')
+
+test(
+  'hermes survives kill -9 under load, copies to a member with an empty disk, and returns after a power cut',
+  { timeout: STORY_TIMEOUT_MS },
+  () =>
+    withCluster(
+      { protocol: 'hermes', servers: 3, replication: 3, sessionTimeoutMs: 2000 },
+      async ({ cluster, connect }) => {
+        await cluster.untilWhole()
+        const client = await connect()
+        const names = cluster.servers.map(({ name }) => name)
+        const textOf = async (key: string) => Buffer.from((await client.get(key))?.value ?? []).toString()
+        await Promise.all(KEYS.map((key) => client.put(key, contentOf(key))))
+
+        const sums: number[] = []
+        let doubtful = 0
+        let isOver = false
+        const count = async () => {
+          while (!isOver) {
+            try {
+              sums.push(await client.increment('counter'))
+            } catch (error) {
+              if (!(error instanceof StoreError)) throw error
+              if (error.outcome === 'indefinite') doubtful++
+            }
+          }
+        }
+        const untilCounted = (when: string) => {
+          const before = sums.length
+          return until(`increments succeed ${when}`, () => sums.length > before + 20)
+        }
+        const counters = Promise.all([count(), count(), count()])
+        try {
+          // In the end, every member has got all its data by a copy.
+          for (const name of names) {
+            await untilCounted('with all members')
+            await cluster.process(name).kill()
+            await untilCounted(`without ${name}`)
+            if (name === names[0]) await cluster.wipe(name)
+            cluster.process(name).start()
+            await cluster.untilWhole()
+          }
+          await Promise.all(names.map((name) => cluster.process(name).kill()))
+          for (const name of names) cluster.process(name).start()
+          await untilCounted('after the power cut')
+        } finally {
+          isOver = true
+          await counters
+        }
+        await cluster.untilWhole()
+
+        expect(new Set(sums).size).toBe(sums.length)
+        const total = Number(await textOf('counter'))
+        expect(total).toBeGreaterThanOrEqual(sums.length)
+        expect(total).toBeLessThanOrEqual(sums.length + doubtful)
+        for (const key of KEYS) expect(await textOf(key)).toBe(contentOf(key))
+        for (const name of names)
+          expect((await cluster.serverStatus(name))?.replicas[0]).toMatchObject({ keys: KEYS.length + 1 })
+      },
+    ),
+)
