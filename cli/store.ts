@@ -61,22 +61,28 @@ export async function withStore<Result>(
 export const serversOf = ({ servers, transport }: StoreArguments): string[] =>
   splitList(servers === SERVERS && transport.startsWith('nats:') ? IDS : servers)
 
-export async function connectStore(args: StoreArguments): Promise<Client> {
+/** Returns the options for the client's `connect`. */
+export function connectOptionsOf(args: StoreArguments) {
   const timeoutMs = toDuration(args.timeout, '--timeout')
   const { transport, cluster } = args
   const tls = tlsOf(args)
-  const servers = serversOf(args)
+  return {
+    servers: serversOf(args),
+    transport,
+    cluster,
+    ...(args['cluster-id'] !== undefined && { clusterId: args['cluster-id'] }),
+    ...credentialsFor(args),
+    ...(tls && transport === 'tcp' && { tls }),
+    timeoutMs,
+    connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_MS), Math.floor(timeoutMs / 2)),
+  }
+}
+
+export async function connectStore(args: StoreArguments): Promise<Client> {
+  const options = connectOptionsOf(args)
+  const { servers, cluster } = options
   try {
-    return await connect({
-      servers,
-      transport,
-      cluster,
-      ...(args['cluster-id'] !== undefined && { clusterId: args['cluster-id'] }),
-      ...credentialsFor(args),
-      ...(tls && transport === 'tcp' && { tls }),
-      timeoutMs,
-      connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_MS), Math.floor(timeoutMs / 2)),
-    })
+    return await connect(options)
   } catch (error) {
     const { code, message, cause } = error as StoreError
     const isOfTls = /TLS|certificate/.test(message)

@@ -104,6 +104,15 @@ export const ALTERNATIVES = [
   ['outstanding', 'rate'],
 ] as const
 
+/** Returns the experiment of a file, changed by flags. A flag also replaces what a case says. */
+export function withFlags(file: Description, flags: Description): Description {
+  const cases = file.cases?.map((one) => overridden(one, settingsIn(flags)))
+  return { ...overridden(file, flags), ...(cases && { cases }) }
+}
+
+const settingsIn = (description: Description): Settings =>
+  Object.fromEntries(Object.entries(description).filter(([name]) => name in SETTINGS))
+
 /** Returns `base` with the settings of `changes`. A new setting also replaces its alternative. */
 export function overridden<Base extends Settings>(base: Base, changes: Partial<Base> | Settings): Base {
   const given = Object.entries(changes).filter(([, value]) => value !== undefined)

@@ -90,6 +90,9 @@ export function experimentOf(description: Description): Experiment {
   if (description.costs !== undefined && !isSimulated)
     throw new ExperimentError('costs: only simulated machines have costs; add --simulate')
   const cases = casesOf(description)
+  const { vary } = description
+  if (vary !== undefined && !cases.some(({ varies }) => varies === vary))
+    throw new ExperimentError(`vary: ${vary} has only one value; give it a list or a range`)
   const points = cases.flatMap((one) => one.points)
   if (points.length > POINTS_MAX)
     throw new ExperimentError(`the experiment has ${points.length} points, and may have ${POINTS_MAX}`)

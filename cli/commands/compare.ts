@@ -1,0 +1,146 @@
+import { DURABILITIES, KEY_DISTRIBUTIONS, ROUTES } from '../../compare/experiment/description.ts'
+import { METRIC_NAMES } from '../../compare/experiment/metrics.ts'
+import { command } from '../command.ts'
+import { flag, number, text, textOr } from '../option-kinds.ts'
+import { splitList } from '../options.ts'
+import { connectOptionsOf, storeOptions } from '../store.ts'
+import { refuseOptions, refuseOtherOptions, writtenOptions } from '../unused-options.ts'
+
+const DEFAULT_EXPERIMENT = 'chain-or-quorum'
+
+/** An option that may be given several times. */
+const repeated = (describe: string) => ({ ...text(describe), array: true, nargs: 1 }) as const
+
+function grouped<Options extends Record<string, object>>(group: string, options: Options): Options {
+  return Object.fromEntries(
+    Object.entries(options).map(([name, option]) => [name, { ...option, group }]),
+  ) as Options
+}
+
+/** The options that say what is measured. Without any, the default experiment runs. */
+const CONDITIONS = {
+  ...grouped('Cluster:', {
+    replicas: text('Number of replicas. Default: 3'),
+    chains: text('Number of chains or groups, all on the same servers. Default: 1'),
+    durability: text(`One of ${DURABILITIES.join(', ')}. Default: durable, which syncs before it answers`),
+    cpu: text('Share of a core for each replica, such as 10%. Real processes need control groups for it'),
+  }),
+  ...grouped('Workload:', {
+    reads: text('Share of reads, in percent; the rest are writes. Default: 95'),
+    ycsb: text('A workload of YCSB, A to F, instead of --reads'),
+    keys: text(`How keys are chosen: ${KEY_DISTRIBUTIONS.join(', ')}. Default: uniform, or that of --ycsb`),
+    records: text('Number of keys. Default: 10,000, or fewer if the values are large'),
+    values: text('Size of a value, such as 100 or 10kB. Default: 100, or 1kB with --ycsb'),
+  }),
+  ...grouped('Load:', {
+    outstanding: text('Requests in flight (a closed loop). Default: 64'),
+    rate: text('Offered requests a second (an open loop), instead of --outstanding'),
+    clients: text('Number of clients, which share the load. Default: 1'),
+    route: text(
+      `Which replica a client asks: ${ROUTES.join(', ')}. Default: spread; nearest if --link delays`,
+    ),
+  }),
+  ...grouped('Network and faults (n1 is the head, leader or primary):', {
+    delay: text('Delay of every link, one way, such as 1ms'),
+    bandwidth: text('Bandwidth of each replica, such as 100Mbit'),
+    site: repeated('A group of hosts, such as east=n1,n2,client1'),
+    link: repeated('A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit or east-west=40ms'),
+    slow: repeated('A replica that turns slow, such as last=10x@2s'),
+    kill: repeated('A replica that is killed, such as n1@2s'),
+  }),
+}
+
+const METHOD = grouped('Measurement:', {
+  protocols: text(
+    'Protocols or stores, comma-separated; --list names them. The first also runs as the control',
+  ),
+  simulate: { type: 'boolean', describe: 'Run in the simulator instead of on real processes' } as const,
+  vary: text('The parameter of the horizontal axis, if two have several values'),
+  show: text(`Figures, comma-separated: ${METRIC_NAMES.join(', ')}`),
+  starts: number('How often each system is started anew. Default: 3, or 2 seeds in the simulator'),
+  rounds: number('Slices of each system at each point in one start. Default: 3, or 1 in the simulator'),
+  seconds: number('Length of one slice. Default: 0.4, and longer with delays or faults'),
+  'warm-up': number('Seconds for which each system works before it is measured. Default: 4'),
+  seed: number('Seed of the workload and of the simulator. Default: 1'),
+})
+
+const { timeout: _, ...CONNECTION } = storeOptions
+const EXISTING = grouped('A cluster that is already running:', {
+  ...CONNECTION,
+  servers: text('Run the load against these data servers, under a key prefix of its own'),
+})
+
+export const compareCommand = command({
+  command: 'compare [experiments..]',
+  describe: 'Compare chain and quorum replication on your own workload, or with other stores',
+  positionals: {
+    experiments: { type: 'string', array: true, describe: 'JSON files, or names that --list shows' },
+  },
+  options: {
+    ...METHOD,
+    ...CONDITIONS,
+    ...grouped('Output:', {
+      out: textOr('catenary-comparison', 'Folder for the charts, the tables and the raw results'),
+      data: text('Folder for the data of all systems, on the disk to measure. Default: that of --out'),
+      list: flag('List the protocols and the experiments that come with Catenary'),
+      redraw: flag('Make charts and tables again from .results.json files; measure nothing'),
+    }),
+    ...EXISTING,
+  },
+  examples: {
+    '$0 compare': 'chain or quorum?',
+    '$0 compare --protocols craq,raft-lease,abd --reads 90 --keys zipfian --values 1000 --replicas 5 --link n5=20ms --rate 1000..50000':
+      'your own experiment',
+    '$0 compare narrow-link --replicas 7 --simulate': 'a published figure, changed and simulated',
+    '$0 compare --servers 10.0.0.1:7001 --ycsb B --rate 1k..50k': 'your own cluster',
+  },
+  epilogue:
+    'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/EXPERIMENTS.md explains all of them.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
+  handler: async (args) => {
+    const { list, redraw, runCompare } = await import('../compare/run-compare.ts')
+    const { experiments: given = [], out, servers } = args
+    if (args.list) {
+      refuseOtherOptions(['list'], 'does nothing beside --list')
+      return list()
+    }
+    if (args.redraw) {
+      refuseOtherOptions(['redraw', 'out'], 'does nothing beside --redraw')
+      return redraw(given, out)
+    }
+    // CATENARY_SERVERS is meant for other commands, and must not direct a load at somebody's cluster.
+    const isExisting = servers !== undefined && writtenOptions().includes('servers')
+    if (isExisting) refuseOptions(['simulate'], 'cannot be combined with --servers')
+    else refuseOptions(Object.keys(EXISTING), 'needs --servers')
+
+    const { 'warm-up': warmUp, ...settings } = pick(args, { ...METHOD, ...CONDITIONS })
+    const flags = {
+      ...settings,
+      warmUp,
+      protocols: args.protocols === undefined ? undefined : splitList(args.protocols),
+      show: args.show === undefined ? undefined : splitList(args.show),
+      ycsb: args.ycsb?.toUpperCase(),
+    }
+    const isOwn = given.length > 0 || isExisting || Object.keys(pick(args, CONDITIONS)).length > 0
+    const status = await runCompare({
+      files: isOwn ? given : [DEFAULT_EXPERIMENT],
+      flags,
+      cluster: isExisting
+        ? connectOptionsOf({ ...args, servers, timeout: storeOptions.timeout.default })
+        : null,
+      out,
+      data: args.data ?? out,
+      command: ['catenary', ...process.argv.slice(2)].map(quoted).join(' '),
+    })
+    process.exit(status)
+  },
+})
+
+/** Returns the values of those options that were given. */
+const pick = (args: Readonly<Record<string, unknown>>, options: object) =>
+  Object.fromEntries(Object.entries(args).filter(([name, value]) => name in options && value !== undefined))
+
+/** Quotes a word for a shell, and hides the login of a broker's URL. */
+function quoted(word: string): string {
+  const shown = word.replace(/\/\/[^/@]*@/g, '//')
+  return /^[\w@%+=:,./-]+$/.test(shown) ? shown : `'${shown.replaceAll("'", "'\\''")}'`
+}

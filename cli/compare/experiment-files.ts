@@ -1,0 +1,47 @@
+/** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { basename, join, sep } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { type Description, parseDescription } from '../../compare/experiment/description.ts'
+import { ExperimentError } from '../../compare/experiment/experiment-error.ts'
+
+/** The folder of the package. This file is two levels below it in the sources, and three in `dist`. */
+export const PACKAGE_FOLDER =
+  ['../..', '../../..']
+    .map((path) => fileURLToPath(new URL(path, import.meta.url)))
+    .find((folder) => existsSync(join(folder, 'package.json'))) ?? '.'
+const BUILT_IN = join(PACKAGE_FOLDER, 'experiments')
+
+/** Lists the experiments that come with Catenary, such as `read-scaling` and `papers/craq-4`. */
+export const builtInNames = (): string[] =>
+  readdirSync(BUILT_IN, { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.json'))
+    .map((path) => path.slice(0, -'.json'.length).replaceAll(sep, '/'))
+    .sort(
+      (a, b) =>
+        Number(a.includes('/')) - Number(b.includes('/')) || a.localeCompare(b, 'en', { numeric: true }),
+    )
+
+/** Returns the beginning of the names of an experiment's output files. */
+export const outputNameOf = (nameOrPath: string): string =>
+  basename(nameOrPath).replace(/(\.results)?\.json$/, '')
+
+/**
+ * Reads a built-in experiment by its name, or a file by its path.
+ *
+ * @throws {ExperimentError} there is no such experiment, or its file is invalid.
+ */
+export function readExperiment(nameOrPath: string): Description {
+  const path = builtInNames().includes(nameOrPath) ? join(BUILT_IN, `${nameOrPath}.json`) : nameOrPath
+  if (!existsSync(path))
+    throw new ExperimentError(
+      'there is no such file, and no such experiment; `catenary compare --list` names them',
+    )
+  let data: unknown
+  try {
+    data = JSON.parse(readFileSync(path, 'utf8'))
+  } catch (error) {
+    throw new ExperimentError(`it cannot be read as JSON: ${(error as Error).message}`)
+  }
+  return parseDescription(data)
+}

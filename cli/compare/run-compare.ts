@@ -1,0 +1,175 @@
+/** The terminal side of `catenary compare`: it runs experiments, prints their tables and saves their files. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { CONTENDERS } from '../../compare/experiment/contenders.ts'
+import { type Description, parseDescription, withFlags } from '../../compare/experiment/description.ts'
+import { type Experiment, experimentOf } from '../../compare/experiment/experiment.ts'
+import { ExperimentError } from '../../compare/experiment/experiment-error.ts'
+import { commitOf, describeMachine } from '../../compare/machine.ts'
+import { descriptionFor, type ExistingCluster } from '../../compare/measure/existing-cluster.ts'
+import { measure } from '../../compare/measure/measure.ts'
+import { reportOf } from '../../compare/report/report.ts'
+import {
+  type Problem,
+  RESULTS_VERSION,
+  type Recorder,
+  type Results,
+  type Slice,
+  type SystemRecord,
+} from '../../compare/results.ts'
+import { parseResults, resultsText } from '../../compare/results-file.ts'
+import { simulate } from '../../compare/simulate/simulate.ts'
+import { UsageError } from '../arguments.ts'
+import { abortOnSignal, INTERRUPTED, note, say, table } from '../output.ts'
+import { builtInNames, outputNameOf, PACKAGE_FOLDER, readExperiment } from './experiment-files.ts'
+import { Progress } from './progress.ts'
+
+interface CompareOptions {
+  /** The names or paths of experiments. If there is none, the flags alone describe one. */
+  readonly files: readonly string[]
+  /** The fields of a description that the command line sets. */
+  readonly flags: Readonly<Record<string, unknown>>
+  readonly cluster: ExistingCluster | null
+  readonly out: string
+  readonly data: string
+  /** The command line, as the report shows it. */
+  readonly command: string
+}
+
+/**
+ * Checks all experiments, and then runs one after the other.
+ *
+ * @returns the exit status.
+ * @throws {UsageError} an experiment is invalid, or cannot run here.
+ */
+export async function runCompare(options: CompareOptions): Promise<number> {
+  const flags = await explained('', () => parseDescription(options.flags))
+  const planned = new Map<string, Experiment>()
+  for (const file of options.files.length > 0 ? options.files : ['']) {
+    const name = file === '' ? 'experiment' : outputNameOf(file)
+    if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
+    planned.set(name, await explained(file, () => experimentFrom(file, flags, options.cluster)))
+  }
+  mkdirSync(options.out, { recursive: true })
+  const signal = abortOnSignal()
+  let status = 0
+  for (const [name, experiment] of planned) {
+    const results = await explained('', () => run(experiment, options, signal))
+    // The report is made from the saved text, so that --redraw makes the same one.
+    const [path, text] = [join(options.out, `${name}.results.json`), resultsText(results)]
+    if (results.slices.length > 0) {
+      writeFileSync(path, text)
+      report(parseResults(text), { name, out: options.out })
+      say(`Raw results: ${path}`)
+    } else note('Nothing was measured.')
+    if (signal.aborted) return INTERRUPTED
+    if (results.problems.length > 0) status = 1
+  }
+  return status
+}
+
+async function experimentFrom(file: string, flags: Description, cluster: ExistingCluster | null) {
+  const description = file === '' ? flags : withFlags(readExperiment(file), flags)
+  return experimentOf(cluster === null ? description : await descriptionFor(cluster, description))
+}
+
+async function run(experiment: Experiment, options: CompareOptions, signal: AbortSignal): Promise<Results> {
+  const { cluster, command, data } = options
+  const began = new Date()
+  const systems = new Map<string, SystemRecord>()
+  const slices: Slice[] = []
+  const problems: Problem[] = []
+  let machine: Results['machine'] = null
+  const progress = new Progress()
+  const recorder: Recorder = {
+    system: (record) => systems.set(record.id, record),
+    slice: (slice) => slices.push(slice),
+    problem(problem) {
+      problems.push(problem)
+      progress.say(`Not measured: ${problem.contender}: ${problem.what}`)
+    },
+    progress: (share, doing) => progress.show(share, doing),
+  }
+  let directory: string | null = null
+  try {
+    if (experiment.costs === null) {
+      mkdirSync(data, { recursive: true })
+      directory = mkdtempSync(join(data, 'data-'))
+      machine = describeMachine(directory)
+      await measure(experiment, { directory, recorder, signal, cluster })
+    } else await simulate(experiment, { recorder, signal })
+  } catch (error) {
+    if (!signal.aborted) throw error
+  } finally {
+    progress.end()
+    if (directory !== null) rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
+  }
+  if (signal.aborted) problems.push({ contender: 'all', what: 'the run was interrupted before its end' })
+  return {
+    version: RESULTS_VERSION,
+    description: experiment.description,
+    command,
+    began: began.toISOString(),
+    seconds: Math.round((Date.now() - began.getTime()) / 1000),
+    commit: commitOf(PACKAGE_FOLDER),
+    machine,
+    servers: cluster?.servers ?? null,
+    systems: [...systems.values()],
+    problems,
+    slices,
+  }
+}
+
+/** Prints the tables, and writes the charts, the CSV and the Markdown. */
+function report(results: Results, { name, out }: { name: string; out: string }): void {
+  const { tables, remarks, files } = reportOf(results, name)
+  for (const [file, text] of Object.entries(files)) writeFileSync(join(out, file), text)
+  if (results.description.title !== undefined) say(`\n${results.description.title}`)
+  for (const { title, head, rows } of tables) say(`\n${title}\n${compactTable(head, rows)}`)
+  say(`\n${remarks.join('\n')}`)
+  say(
+    `\nCharts and tables: ${Object.keys(files)
+      .map((file) => join(out, file))
+      .join(' ')}`,
+  )
+}
+
+const compactTable = (head: readonly string[], rows: readonly (readonly string[])[]) =>
+  table(head, rows)
+    .split('\n')
+    .filter((line, i) => i === 2 || !line.startsWith('├'))
+    .join('\n')
+
+/** Makes the reports of earlier runs again. @throws {UsageError} a file has no valid results. */
+export async function redraw(paths: readonly string[], out: string): Promise<void> {
+  if (paths.length === 0) throw new UsageError('--redraw needs the path of a .results.json file')
+  mkdirSync(out, { recursive: true })
+  for (const path of paths)
+    await explained(path, () =>
+      report(parseResults(readFileSync(path, 'utf8')), { name: outputNameOf(path), out }),
+    )
+}
+
+export function list(): void {
+  const contenders = CONTENDERS.map(({ name, title, kind, isLinearizable }) => [
+    name,
+    kind === 'peer' ? `${title} (must be installed)` : title,
+    isLinearizable ? 'yes' : 'no',
+  ])
+  say(compactTable(['--protocols', 'what it is', 'linearizable reads'], contenders))
+  const experiments = builtInNames().map((name) => {
+    const { title = '', simulate: isSimulated } = readExperiment(name)
+    return [name, title, isSimulated ? 'simulated' : 'measured']
+  })
+  say(compactTable(['experiment', 'title', ''], experiments))
+}
+
+/** Turns the error of an experiment into a usage error that names its file. */
+async function explained<Result>(file: string, work: () => Result | Promise<Result>): Promise<Result> {
+  try {
+    return await work()
+  } catch (error) {
+    if (!(error instanceof ExperimentError)) throw error
+    throw new UsageError(file === '' ? error.message : `${file}: ${error.message}`)
+  }
+}

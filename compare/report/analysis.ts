@@ -1,0 +1,150 @@
+/**
+ * Turns slices into figures, and decides who wins.
+ *
+ * Slices of one round meet the same noise, so two contenders are compared by their ratios in each round. The
+ * control is the first contender once more: its ratios show how large a difference chance alone makes.
+ */
+import type { Contender } from '../experiment/contenders.ts'
+import { type Case, type Experiment, experimentOf, type Point } from '../experiment/experiment.ts'
+import type { MetricName } from '../experiment/metrics.ts'
+import type { Results, Slice } from '../results.ts'
+import { medianOf, type Spread, spreadOf } from '../statistics.ts'
+import { METRICS } from './metrics.ts'
+
+/** The control holds if its median throughput is within this share of the first contender's. */
+export const CONTROL_TOLERANCE = 0.1
+/** A smaller difference never names a winner, even if the control shows none. */
+const NOISE_MIN = 1.03
+/** A system is overloaded if it answers less than this share of the offered requests. */
+const KEEPS_UP = 0.93
+
+/** Says who is best at one point. */
+export interface Verdict {
+  /** The best contender, and all that it does not beat by more than the noise. */
+  readonly leaders: readonly Contender[]
+  /** How many times better the best contender is than the best of those that it beats; null if it beats none. */
+  readonly lead: number | null
+}
+
+export class Analysis {
+  readonly results: Results
+  readonly experiment: Experiment
+  /** The contenders of which something was measured. */
+  readonly contenders: readonly Contender[]
+
+  /** @throws {ExperimentError} the description in the results is invalid. */
+  constructor(results: Results) {
+    this.results = results
+    this.experiment = experimentOf(results.description)
+    const measured = new Set(results.slices.map(({ contender }) => contender))
+    this.contenders = this.experiment.contenders.filter(({ name }) => measured.has(name))
+  }
+
+  slicesOf(point: Point, contender: Contender | 'control'): Slice[] {
+    const index = this.experiment.points.indexOf(point)
+    return this.results.slices.filter(
+      (slice) =>
+        slice.point === index &&
+        (contender === 'control' ? slice.isControl : !slice.isControl && slice.contender === contender.name),
+    )
+  }
+
+  /** Returns the median over the starts, and their range. It is null if nothing was measured. */
+  figure(point: Point, contender: Contender, metric: MetricName): Spread | null {
+    return spreadOf(samplesOf(this.slicesOf(point, contender), METRICS[metric].of))
+  }
+
+  /** Returns the figure of the control, divided by that of the first contender. */
+  control(point: Point, metric: MetricName): Spread | null {
+    return spreadOf(this.#controlRatios(point, metric))
+  }
+
+  /**
+   * Returns the factor by which two figures must differ to name a winner, or null if the control has too few
+   * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so the
+   * factor is at least that of the typical point of its case.
+   */
+  noise(one: Case, point: Point, metric: MetricName): number | null {
+    const deviationAt = (at: Point) => {
+      const ratios = this.#controlRatios(at, metric)
+      return ratios.length < 2 ? [] : [Math.max(...ratios.map((ratio) => Math.max(ratio, 1 / ratio)))]
+    }
+    const [own] = deviationAt(point)
+    return own === undefined ? null : Math.max(own, medianOf(one.points.flatMap(deviationAt)), NOISE_MIN)
+  }
+
+  /**
+   * A contender beats another if it is better in every start, and in the median by more than the noise.
+   *
+   * @returns null if there is nobody to compare, or the noise is unknown.
+   */
+  verdict(one: Case, point: Point, metric: MetricName): Verdict | null {
+    const noise = this.noise(one, point, metric)
+    const sign = METRICS[metric].isHigherBetter ? -1 : 1
+    const [best, ...others] = this.contenders
+      .flatMap((contender) => {
+        const figure = this.figure(point, contender, metric)
+        return figure === null ? [] : [{ contender, rank: sign * figure.median }]
+      })
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ contender }) => contender)
+    if (noise === null || best === undefined || others.length === 0) return null
+    const leads = others.map((other) => {
+      const ratios = ratiosOf(this.slicesOf(point, other), this.slicesOf(point, best), metric)
+      const lead = spreadOf(ratios.map((ratio) => ratio ** sign))
+      return lead !== null && lead.min > 1 && lead.median > noise ? lead.median : null
+    })
+    const clear = leads.filter((lead) => lead !== null)
+    return {
+      leaders: [best, ...others.filter((_, i) => leads[i] === null)],
+      lead: clear.length === 0 ? null : Math.min(...clear),
+    }
+  }
+
+  /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
+  isOverloaded(point: Point, contender: Contender): boolean {
+    const { loop, faults } = point
+    const answered = this.figure(point, contender, 'throughput')?.median ?? Number.POSITIVE_INFINITY
+    return loop.type === 'open' && faults.length === 0 && answered < KEEPS_UP * loop.perSecond
+  }
+
+  /**
+   * Compares the throughput of the control with that of the first contender.
+   *
+   * @returns the median of the ratios at each point, and their range; null if the control was not measured.
+   */
+  get controlThroughput(): Spread | null {
+    return spreadOf(
+      this.experiment.points.flatMap((point) => this.control(point, 'throughput')?.median ?? []),
+    )
+  }
+
+  #controlRatios(point: Point, metric: MetricName): number[] {
+    const [first] = this.experiment.contenders
+    if (first === undefined) return []
+    return ratiosOf(this.slicesOf(point, 'control'), this.slicesOf(point, first), metric)
+  }
+}
+
+/** Divides each slice by the slice of the same round in `others`. */
+function ratiosOf(slices: readonly Slice[], others: readonly Slice[], metric: MetricName): number[] {
+  const { of } = METRICS[metric]
+  return samplesOf(slices, (slice) => {
+    const other = others.find(({ start, round }) => start === slice.start && round === slice.round)
+    const ratio = (of(slice) ?? Number.NaN) / ((other && of(other)) ?? Number.NaN)
+    return Number.isNaN(ratio) ? null : ratio
+  })
+}
+
+/**
+ * Returns the median of each start, because the slices of one start share its luck. If there is only one start,
+ * its slices are the samples.
+ */
+function samplesOf(slices: readonly Slice[], read: (slice: Slice) => number | null): number[] {
+  const byStart = new Map<number, number[]>()
+  for (const slice of slices) {
+    const value = read(slice)
+    if (value !== null) byStart.set(slice.start, [...(byStart.get(slice.start) ?? []), value])
+  }
+  return byStart.size === 1 ? [...byStart.values()].flat() : [...byStart.values()].map(medianOf)
+}

@@ -1,0 +1,84 @@
+/** The sentences that say what was measured, how, and how far the numbers can be trusted. */
+import { latencyText } from '../../runtime/number-text.ts'
+import type { Contender } from '../experiment/contenders.ts'
+import { costsText } from '../experiment/costs.ts'
+import type { Case, Point } from '../experiment/experiment.ts'
+import { faultText } from '../experiment/faults.ts'
+import { isPlain } from '../experiment/network.ts'
+import { PARAMETERS, type ParameterName, valuesOf } from '../experiment/parameters.ts'
+import { readShare } from '../workload/workloads.ts'
+import { type Analysis, CONTROL_TOLERANCE } from './analysis.ts'
+
+/** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
+export const labelOf = ({ title, isLinearizable }: Contender): string =>
+  isLinearizable ? title : `${title} (may be stale)`
+
+const ROUTES: Readonly<Record<Point['route'], string>> = {
+  spread: '',
+  nearest: 'clients ask the nearest replica',
+  own: 'each replica has its own client',
+}
+
+/** Lists the conditions that all points of a case share. */
+export function conditionsOf({ settings, varies, points }: Case): string[] {
+  const [point] = points
+  if (point === undefined) return []
+  const { workload, loop } = point
+  const phrase = (name: ParameterName, value: number | null | undefined) =>
+    name === varies || value === null || value === undefined ? '' : PARAMETERS[name].phrase(value)
+  const given = (name: ParameterName) => {
+    const numbers = settings[name]
+    return numbers === undefined ? '' : phrase(name, valuesOf(name, numbers)[0])
+  }
+  const hasSameKeys = points.every((other) => other.workload.recordCount === workload.recordCount)
+  return [
+    phrase('replicas', point.replicas),
+    given('chains'),
+    settings.ycsb === undefined
+      ? phrase('reads', Number((100 * readShare(workload)).toPrecision(10)))
+      : workload.name,
+    `${hasSameKeys ? `${workload.recordCount.toLocaleString('en')} ` : ''}${workload.keys.type} keys`,
+    phrase('values', workload.valueBytes),
+    loop.type === 'open' ? phrase('rate', loop.perSecond) : phrase('outstanding', loop.outstanding),
+    given('clients'),
+    ROUTES[point.route],
+    given('delay'),
+    given('bandwidth'),
+    ...(settings.site ?? []).map((text) => `site ${text}`),
+    ...(settings.link ?? []).map((text) => `link ${text}`),
+    given('cpu'),
+    { durable: 'synced writes', relaxed: 'periodic syncs', memory: 'no syncs' }[point.durability],
+    ...point.faults.map((fault) => `${faultText(fault)} at ${fault.atMs / 1000} s`),
+  ].filter((text) => text !== '')
+}
+
+/** Says whether the numbers were measured or simulated, and on what. */
+export function originOf({ results, experiment }: Analysis): string {
+  const { machine, servers, began, commit } = results
+  const starts = new Set(results.slices.map(({ start }) => start)).size
+  if (experiment.costs !== null)
+    return `SIMULATED with the real protocol code and ${costsText(experiment.costs)}. Median and range of ${starts} ${starts === 1 ? 'seed' : 'seeds'}.`
+  const where =
+    servers === null
+      ? `on real processes that share one machine with their clients (${machine?.cores} × ${machine?.cpu}, Node.js ${machine?.node}, a sync takes ${latencyText(machine?.fdatasyncUs ?? 0)})`
+      : `against the cluster at ${servers.join(', ')}`
+  const links = experiment.points.every(({ network }) => isPlain(network)) ? '' : ' A relay shapes the links.'
+  const samples = starts === 1 ? 'the slices of one start' : `${starts} starts`
+  return `MEASURED ${where}, ${began.slice(0, 10)}, commit ${commit}.${links} Median and range of ${samples}.`
+}
+
+/** Says how well the first contender agreed with its second copy. */
+export function controlOf(analysis: Analysis): string {
+  const ratio = analysis.controlThroughput
+  if (ratio === null) return 'The control was not measured, so no winner is named.'
+  const holds = Math.abs(ratio.median - 1) <= CONTROL_TOLERANCE
+  const range =
+    ratio.min === ratio.max ? '' : ` (single points: ${ratioText(ratio.min)} to ${ratioText(ratio.max)})`
+  const tolerance = `${100 * CONTROL_TOLERANCE} %`
+  const verdict = holds
+    ? `The control holds (within ${tolerance})`
+    : `THE CONTROL DOES NOT HOLD (not within ${tolerance})`
+  return `${verdict}: a second ${analysis.experiment.contenders[0]?.title} had ${ratioText(ratio.median)} of the first one’s throughput${range}.`
+}
+
+export const ratioText = (ratio: number): string => ratio.toFixed(2)

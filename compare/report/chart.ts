@@ -1,0 +1,135 @@
+/** Lays out the panels of an experiment as one picture, with a legend and a caption that says how it was made. */
+import type { Contender } from '../experiment/contenders.ts'
+import type { Analysis } from './analysis.ts'
+import { conditionsOf, controlOf, labelOf, originOf } from './captions.ts'
+import { METRICS } from './metrics.ts'
+import { drawPanel, isBars, type Panel } from './panels.ts'
+import { CHARACTER, INK, LOOKS, line, mark, moved, picture, text, wrapped } from './svg.ts'
+
+const WIDTH = 960
+const MARGIN = 14
+const INNER = WIDTH - 2 * MARGIN
+const LINE = 16
+const BOLD = { fill: INK, 'font-weight': 'bold' }
+/** A chart has one line for each look, so that no two lines look alike. */
+export const LINES_MAX = LOOKS.length
+
+/** Returns the pictures of an experiment as SVG. There are several only if one would have too many lines. */
+export function chartsOf(analysis: Analysis): string[] {
+  const { contenders, experiment } = analysis
+  const hasLines = experiment.cases.some((one) => one.show.some((metric) => !isBars({ one, metric })))
+  const [first, ...others] = contenders
+  if (first === undefined) return []
+  if (!hasLines || contenders.length <= LINES_MAX) return [chartOf(analysis, contenders)]
+  // The first contender is in every picture, as the common measure.
+  const each = LINES_MAX - 1
+  return Array.from({ length: Math.ceil(others.length / each) }, (_, i) =>
+    chartOf(analysis, [first, ...others.slice(i * each, (i + 1) * each)]),
+  )
+}
+
+function chartOf(analysis: Analysis, contenders: readonly Contender[]): string {
+  const { description, cases } = analysis.experiment
+  const lines = contenders.flatMap((contender, i) => {
+    const look = LOOKS[i % LOOKS.length]
+    return look === undefined ? [] : [{ contender, look }]
+  })
+  const panels = cases.flatMap((one) => one.show.map((metric): Panel => ({ analysis, one, metric, lines })))
+  const lists = cases.map(conditionsOf)
+  const shared = (lists[0] ?? []).filter((condition) => lists.every((list) => list.includes(condition)))
+  const title = description.title ?? contenders.map((contender) => contender.title).join(' · ')
+
+  const sheet = new Sheet()
+  sheet.write(title, { ...BOLD, 'font-size': 15 }, INNER * 0.72)
+  sheet.write(shared.join(', '))
+  if (!panels.every(isBars)) sheet.add(legend(lines))
+  const columns = panels.some(isBars) || panels.length % 3 !== 0 ? Math.min(2, panels.length) : 3
+  const width = INNER / columns
+  const keys = new Set<string>()
+  for (let first = 0; first < panels.length; first += columns) {
+    const row = panels.slice(first, first + columns).map((panel) => {
+      const alike = panels.filter((other) => isAlike(other, panel))
+      const drawing = drawPanel(panel, { width, alike })
+      for (const key of drawing.keys) keys.add(key)
+      return { heading: headingOf(panel, shared, width), drawing }
+    })
+    const top = Math.max(...row.map(({ heading }) => heading.height))
+    sheet.add({
+      height: top + Math.max(...row.map(({ drawing }) => drawing.height)),
+      parts: row.map(({ heading, drawing }, i) =>
+        moved([i * width, 0], [...heading.parts, moved([0, top], drawing.parts)]),
+      ),
+    })
+  }
+  const caption = [originOf(analysis), controlOf(analysis), ...keys].join(' ')
+  sheet.write(caption)
+  if (description.note !== undefined) sheet.write(description.note)
+  return picture(
+    `${title}. ${caption}`,
+    [WIDTH, sheet.height + 2 * MARGIN],
+    [moved([MARGIN, MARGIN], sheet.parts)],
+  )
+}
+
+/** Whether two panels differ only in a number, so that they can share their vertical axis. */
+const isAlike = (a: Panel, b: Panel) =>
+  a.metric === b.metric && a.one.varies === b.one.varies && isBars(a) === isBars(b)
+
+interface Block {
+  readonly parts: readonly string[]
+  readonly height: number
+}
+
+/** Places blocks one below the other. */
+class Sheet implements Block {
+  readonly parts: string[] = []
+  height = 0
+
+  add({ parts, height }: Block): void {
+    this.parts.push(moved([0, this.height], parts))
+    this.height += height
+  }
+
+  write(words: string, attributes = {}, width = INNER * 1.08): void {
+    if (words === '') return
+    const lines = wrapped(words, width)
+    const parts = lines.map((one, i) => text([0, 12 + i * LINE], one, attributes))
+    this.add({ parts, height: lines.length * LINE + 3 })
+  }
+}
+
+/** Returns the title of a panel, and the conditions that only its case has. */
+function headingOf({ one, metric }: Panel, shared: readonly string[], width: number): Block {
+  const sheet = new Sheet()
+  const { title, isHigherBetter } = METRICS[metric]
+  const own = conditionsOf(one).filter((condition) => !shared.includes(condition) && condition !== one.name)
+  sheet.height = 8
+  sheet.write(one.name, BOLD, width - 30)
+  sheet.write(`${title}, ${isHigherBetter ? 'higher' : 'lower'} is better`, { fill: INK }, width)
+  sheet.write(own.join(', '), {}, width - 10)
+  return sheet
+}
+
+function legend(lines: Panel['lines']): Block {
+  let [x, y] = [0, 14]
+  const parts = lines.flatMap(({ contender, look }) => {
+    const label = labelOf(contender)
+    const width = 44 + label.length * CHARACTER
+    if (x + width > INNER) [x, y] = [0, y + LINE + 2]
+    const left = x
+    x += width
+    return [
+      line(
+        [
+          [left, y],
+          [left + 26, y],
+        ],
+        look.colour,
+        { 'stroke-width': 2 },
+      ),
+      mark([left + 13, y], look),
+      text([left + 32, y + 4], label, { fill: INK }),
+    ]
+  })
+  return { parts, height: y + 10 }
+}

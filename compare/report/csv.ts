@@ -1,0 +1,40 @@
+import { METRIC_NAMES } from '../experiment/metrics.ts'
+import type { Analysis } from './analysis.ts'
+import { predict } from './formulas.ts'
+
+const HEAD = 'origin,case,parameter,x,protocol,figure,unit,median,min,max,formula,noise,is_best,is_overloaded'
+
+/**
+ * Returns one line for each point, contender and figure, also for the figures that the experiment does not
+ * show. `noise` is the factor below which a difference names no winner. `is_best` is true for all contenders
+ * that the best one does not beat.
+ */
+export function csvOf(analysis: Analysis): string {
+  const origin = analysis.experiment.costs === null ? 'measured' : 'simulated'
+  const rows = analysis.experiment.cases.flatMap((one) =>
+    one.points.flatMap((point) =>
+      METRIC_NAMES.flatMap((metric) => {
+        const noise = analysis.noise(one, point, metric)
+        const verdict = analysis.verdict(one, point, metric)
+        return analysis.contenders.flatMap((contender) => {
+          const figure = analysis.figure(point, contender, metric)
+          if (figure === null) return []
+          const cells = [
+            ...[origin, one.name, one.varies, point.x, contender.name],
+            ...[metric, metric === 'throughput' ? 'per second' : 'microseconds'],
+            ...[figure.median, figure.min, figure.max, predict({ analysis, one, point, contender }, metric)],
+            ...[noise, verdict?.leaders.includes(contender) ?? null, analysis.isOverloaded(point, contender)],
+          ]
+          return [cells.map(cellOf).join(',')]
+        })
+      }),
+    ),
+  )
+  return `${[HEAD, ...rows].join('\n')}\n`
+}
+
+function cellOf(value: string | number | boolean | null): string {
+  if (typeof value === 'number') return String(Number.isInteger(value) ? value : Number(value.toPrecision(5)))
+  const text = String(value ?? '')
+  return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+}

@@ -1,0 +1,131 @@
+/** The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. */
+import { latencyText, rateText, timesText } from '../../runtime/number-text.ts'
+import type { Contender } from '../experiment/contenders.ts'
+import type { Case, Point } from '../experiment/experiment.ts'
+import type { MetricName } from '../experiment/metrics.ts'
+import { PARAMETERS } from '../experiment/parameters.ts'
+import type { Slice } from '../results.ts'
+import { medianOf, spreadText } from '../statistics.ts'
+import type { Analysis } from './analysis.ts'
+import { conditionsOf, labelOf, ratioText } from './captions.ts'
+import { predict, waitsFor } from './formulas.ts'
+import { METRICS } from './metrics.ts'
+
+export interface Table {
+  readonly title: string
+  readonly head: readonly string[]
+  readonly rows: readonly (readonly string[])[]
+}
+
+/** A process or machine that is busy for more than this share of the time was probably the bottleneck. */
+const BUSY_SHARE = 0.9
+
+/** Returns one table for each case. If there are several, a last table lists only their winners. */
+export function tablesOf(analysis: Analysis): Table[] {
+  const cases = analysis.experiment.cases.filter(({ points }) => points.some(isMeasured(analysis)))
+  const single = cases.filter(({ varies }) => varies === null)
+  const tables = cases.map((one) => caseTable(analysis, one))
+  return single.length > 1 ? [...tables, winnersTable(analysis, single)] : tables
+}
+
+const isMeasured = (analysis: Analysis) => (point: Point) =>
+  analysis.contenders.some((contender) => analysis.slicesOf(point, contender).length > 0)
+
+function caseTable(analysis: Analysis, one: Case): Table {
+  const { name, varies, show } = one
+  const head = [
+    varies === null ? '' : PARAMETERS[varies].title,
+    'protocol',
+    ...show.flatMap((metric) => [`${METRICS[metric].title} (range)`, 'formula']),
+    'remarks',
+  ]
+  const rows = one.points.filter(isMeasured(analysis)).flatMap((point) => {
+    const x = varies === null || point.x === null ? '' : PARAMETERS[varies].text(point.x)
+    return pointRows(analysis, one, point).map((row, i) => [i === 0 ? x : '', ...row])
+  })
+  const isFilled = (_: string, column: number) => rows.some((row) => (row[column] ?? '') !== '')
+  return {
+    title: `${name === '' ? '' : `${name}: `}${conditionsOf(one).join(', ')}`,
+    head: head.filter(isFilled),
+    rows: rows.map((row) => row.filter(isFilled)),
+  }
+}
+
+/** Returns a row for each contender, one for the control, and one for the winner. */
+function pointRows(analysis: Analysis, one: Case, point: Point): string[][] {
+  const figures = analysis.contenders.map((contender) => [
+    labelOf(contender),
+    ...one.show.flatMap((metric) => {
+      const { text } = METRICS[metric]
+      const figure = analysis.figure(point, contender, metric)
+      const predicted = predict({ analysis, one, point, contender }, metric)
+      return [
+        figure === null ? 'not measured' : spreadText(figure, text),
+        predicted === null ? '' : text(predicted),
+      ]
+    }),
+    remarksOn(analysis, point, contender).join('; '),
+  ])
+  const row = (title: string, cellOf: (metric: MetricName) => string) => [
+    title,
+    ...one.show.flatMap((metric) => [cellOf(metric), '']),
+    '',
+  ]
+  const control = row('control ÷ first', (metric) => {
+    const ratio = analysis.control(point, metric)
+    return ratio === null ? 'not measured' : spreadText(ratio, ratioText)
+  })
+  const winner = row('→ winner', (metric) => verdictText(analysis, one, point, metric))
+  return [...figures, control, ...(analysis.contenders.length > 1 ? [winner] : [])]
+}
+
+function verdictText(analysis: Analysis, one: Case, point: Point, metric: MetricName): string {
+  const verdict = analysis.verdict(one, point, metric)
+  if (verdict === null) return 'too few samples'
+  if (verdict.lead === null) return 'none: within the noise'
+  return `${verdict.leaders.map(labelOf).join(' = ')}, by ${timesText(verdict.lead)}`
+}
+
+/** Lists what a reader must know before trusting a figure. */
+function remarksOn(analysis: Analysis, point: Point, contender: Contender): string[] {
+  const slices = analysis.slicesOf(point, contender)
+  if (slices.length === 0) return []
+  const typical = (of: (slice: Slice) => number | null) => medianOf(slices.map((slice) => of(slice) ?? 0))
+  const errors = slices.reduce((sum, slice) => sum + slice.errors, 0)
+  const changed = slices.filter(({ events }) => events.length > 0).length
+  const [fault] = point.faults
+  const waits = fault === undefined ? null : waitsFor(contender, fault)
+  return [
+    analysis.isOverloaded(point, contender) ? `overloaded at ${rateText(typical((s) => s.perSecond))}` : '',
+    fault === undefined ? '' : `longest wait ${latencyText(typical((slice) => slice.all?.maxUs ?? null))}`,
+    waits === null ? '' : `in theory, writes ${waits ? 'wait' : 'go on'}`,
+    errors > 0 ? `${errors} failed in ${slices.length} ${slices.length === 1 ? 'slice' : 'slices'}` : '',
+    fault === undefined && changed > 0 ? `roles changed in ${changed} of ${slices.length} slices` : '',
+    typical((slice) => slice.clientCpuShare) > BUSY_SHARE ? 'the load generator was busy' : '',
+    typical((slice) => slice.relayCpuShare ?? null) > BUSY_SHARE / 2 ? 'the relay was busy' : '',
+    typical((slice) => slice.machineCpuShare) > BUSY_SHARE ? 'all cores were busy' : '',
+  ].filter((remark) => remark !== '')
+}
+
+function winnersTable(analysis: Analysis, cases: readonly Case[]): Table {
+  const rows = cases.flatMap((one) =>
+    one.points.flatMap((point) =>
+      one.show.map((metric) => [one.name, METRICS[metric].title, verdictText(analysis, one, point, metric)]),
+    ),
+  )
+  return { title: 'Who wins where', head: ['case', 'figure', 'winner'], rows }
+}
+
+/** Lists what each contender guarantees, and how it was run. */
+export function systemsTable({ results, contenders }: Analysis): Table {
+  const rows = contenders.flatMap(({ name, title, isLinearizable }) => {
+    const record = results.systems.find(({ id }) => id === name)
+    if (record === undefined) return []
+    return [[title, record.version, isLinearizable ? 'yes' : 'no', record.durability]]
+  })
+  return {
+    title: 'Systems',
+    head: ['system', 'version', 'linearizable reads', 'an acknowledged write'],
+    rows,
+  }
+}

@@ -1,0 +1,56 @@
+/** Writes the results of a run as JSON, and reads them again. */
+import * as v from 'valibot'
+import { count, parseJsonOrThrow, type Schema } from '../protocol/json.ts'
+import { parseDescription } from './experiment/description.ts'
+import { ExperimentError } from './experiment/experiment-error.ts'
+import { RESULTS_VERSION, type Results } from './results.ts'
+
+/** Returns JSON with one line for each slice, and with five significant digits for each fraction. */
+export function resultsText({ slices, ...rest }: Results): string {
+  const shorten = (_: string, value: unknown) =>
+    typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value
+  const fields = Object.entries(rest).map(([name, value]) => `"${name}": ${JSON.stringify(value)}`)
+  const lines = slices.map((slice) => JSON.stringify(slice, shorten))
+  return `{\n${fields.join(',\n')},\n"slices": [\n${lines.join(',\n')}\n]\n}\n`
+}
+
+const { array, boolean, looseObject, nullable, number, string } = v
+const latencies = nullable(looseObject({ count, p50Us: number(), p99Us: number(), maxUs: number() }))
+const requests = { errors: count, all: latencies, reads: latencies, writes: latencies }
+
+/** Checks the fields that a report uses. */
+const resultsSchema = looseObject({
+  version: v.literal(RESULTS_VERSION, `version ${RESULTS_VERSION} of the results`),
+  description: v.pipe(v.unknown(), v.transform(parseDescription)),
+  command: string(),
+  began: string(),
+  commit: string(),
+  machine: nullable(looseObject({ cpu: string(), cores: count, node: string(), fdatasyncUs: number() })),
+  servers: nullable(array(string())),
+  systems: array(looseObject({ id: string(), version: string(), durability: string() })),
+  problems: array(looseObject({ contender: string(), what: string() })),
+  slices: array(
+    looseObject({
+      contender: string(),
+      isControl: boolean(),
+      point: count,
+      start: count,
+      round: count,
+      perSecond: number(),
+      ...requests,
+      cpuUs: nullable(array(number())),
+      clientCpuShare: nullable(number()),
+      machineCpuShare: nullable(number()),
+      timeline: nullable(array(looseObject({ atMs: number(), ...requests }))),
+      events: array(looseObject({ atMs: number(), what: string() })),
+    }),
+  ),
+})
+
+/** @throws {ExperimentError} the text is not what `resultsText` writes. */
+export const parseResults = (text: string): Results =>
+  parseJsonOrThrow(
+    resultsSchema as Schema<unknown>,
+    text,
+    (problem) => new ExperimentError(`these are not the results of a comparison: ${problem}`),
+  ) as Results
