@@ -7,7 +7,8 @@
 import type { CoordinatorClient, CoordinatorState } from '../../client/coordinator/api.ts'
 import { type CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { asMillis } from '../../protocol/ids.ts'
+import { asMillis, type Millis } from '../../protocol/ids.ts'
+import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import { rangesText } from '../../protocol/slots.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import {
@@ -111,6 +112,8 @@ interface Term {
   isTreeClosed: boolean
   /** The last known content of `/catenary/notes`, or null if it is unknown. */
   notes: string | null
+  /** When this manager found the tree (see `ManagerView.foundAtMs`), or null if that had no chain yet. */
+  foundAtMs: Millis | null
   /** The time of the election and the planner's state, or null while this manager is not the leader. */
   office: { readonly electedAtMs: number; readonly state: PlannerState } | null
 }
@@ -131,6 +134,8 @@ export class ManagerLoop implements Manager {
    * True if our copy of the znodes may have missed changes, because the session is new or was disconnected.
    */
   #isBehind = true
+  /** When the connection to the coordinators was lost, or null while there is one. */
+  #lostAtMs: number | null = null
   #waiting: readonly ChainNote[] = []
   #misplaced: readonly ChainNote[] = []
   #demoted: readonly ChainNote[] = []
@@ -191,7 +196,13 @@ export class ManagerLoop implements Manager {
   }
 
   #onState(state: CoordinatorState): void {
+    const nowMs = this.#ports.timers.nowMs()
     if (state !== 'connected') this.#isBehind = true
+    // Coordinators stay down for the longest lease before they start from old copies. Those may know our
+    // session.
+    else if (this.#term !== null && nowMs - (this.#lostAtMs ?? nowMs) >= LEASE_MS_MAX)
+      this.#term.foundAtMs = asMillis(nowMs)
+    this.#lostAtMs = state === 'connected' ? null : (this.#lostAtMs ?? nowMs)
     if (state === 'expired') {
       if (this.#term?.office) this.#logger.warn('the session expired: no longer the manager')
       this.#term = null
@@ -310,6 +321,7 @@ export class ManagerLoop implements Manager {
       isClusterStale: true,
       isTreeClosed: false,
       notes: null,
+      foundAtMs: asMillis(this.#ports.timers.nowMs()),
       office: null,
     }
   }
@@ -383,7 +395,14 @@ export class ManagerLoop implements Manager {
     // The session may have expired while we read the tree. Then another manager leads.
     if (term !== this.#term || this.#client.state !== 'connected') return 'time passes'
     const nowMs = asMillis(this.#ports.timers.nowMs())
-    const view = { ...tree, options: cluster.options, nowMs, electedAtMs: asMillis(office.electedAtMs) }
+    if ([...tree.chains.values()].every(({ dataVersion }) => dataVersion === -1)) term.foundAtMs = null
+    const view = {
+      ...tree,
+      options: cluster.options,
+      nowMs,
+      electedAtMs: asMillis(office.electedAtMs),
+      ...(term.foundAtMs !== null && { foundAtMs: term.foundAtMs }),
+    }
     const next = plan(view, office.state)
     this.#tell(next)
     this.#move = next.move

@@ -4,7 +4,8 @@ import { VERSIONS } from '../../protocol/versions.ts'
 export interface PlannerLimits {
   /**
    * For this long, a newly elected manager starts no slot move and restores no chain that is down, so that
-   * live servers have time to register. Null means one session timeout. Drops do not wait for it.
+   * live servers have time to register. Null means one session timeout. Drops do not wait for it, unless
+   * the manager has only just found the tree (`mayBeOldCopy`).
    */
   readonly graceMs: number | null
   /**

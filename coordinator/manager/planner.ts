@@ -39,6 +39,7 @@ import {
   isOutdated,
   type ManagerView,
   type MoveNote,
+  mayBeOldCopy,
   namesOf,
   newestSeen,
   newPlannerState,
@@ -93,13 +94,14 @@ export function plan(tree: ManagerView, state: PlannerState = newPlannerState())
       draft.waiting.push({ chain, reason: `${chain}: its znode holds no readable configuration` })
     } else planCreation(view, load, chain, i, readyToCreate, draft)
   }
-  // Move no hash slots and remove no chains if the coordinators have lost changes. Their configurations may
-  // then be wrong about which chain owns which slots.
-  if (!isOutdated(view)) {
+  // Move no hash slots or members and remove no chains if the coordinators have lost changes. Their
+  // configurations may then be wrong about which chain owns which slots.
+  const isTrusted = !isOutdated(view) && !mayBeOldCopy(view, state)
+  if (isTrusted) {
     planMoves(view, state, draft)
     planRemovals(view, state, draft)
   }
-  if (isBalancing(view) && draft.proposals.length === 0) planBalance(view, state, load, draft)
+  if (isTrusted && isBalancing(view) && draft.proposals.length === 0) planBalance(view, state, load, draft)
   const probations = [...state.probations.values()].map(({ record }) => record)
   const { leaving, proposals, ...notes } = draft
   return {
@@ -296,6 +298,7 @@ function planChange(
     draft.waiting.push({ chain: config.chain, reason })
     return
   }
+  if (mayBeOldCopy(view, state)) return
   const chainCase: ChainCase = {
     view,
     state,

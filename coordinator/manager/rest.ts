@@ -1,4 +1,4 @@
-import { isInGrace, type ManagerView, type Plan, type PlannerState } from './view.ts'
+import { isInGrace, type ManagerView, mayBeOldCopy, type Plan, type PlannerState } from './view.ts'
 
 /**
  * Whether the manager can sleep until a znode changes: the plan has no work, and no timer is running. Call it
@@ -14,7 +14,6 @@ export function isAtRest(
   )
   if (isBusy || isBalanced || move !== null) return false
   if (fences.length > 0 || [...view.fences.values()].some(({ isRaised }) => isRaised)) return false
-  return (
-    !isInGrace(view, { limits }) && hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
-  )
+  if (isInGrace(view, { limits }) || mayBeOldCopy(view, { limits })) return false
+  return hearings.size + drags.size + backoffs.size + rotationBackoffs.size === 0
 }

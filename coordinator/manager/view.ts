@@ -70,6 +70,11 @@ export interface ManagerView {
   /** The time of the manager's monotonic clock. */
   readonly nowMs: Millis
   readonly electedAtMs: Millis
+  /**
+   * When this manager found the tree as it is: at its start, in a new session, or after a long outage.
+   * Absent: the manager has known the tree since before it had chains.
+   */
+  readonly foundAtMs?: Millis
   readonly options: ClusterOptions
   readonly servers: ReadonlyMap<ServerId, ServerRegistration>
   readonly chains: ReadonlyMap<ChainId, ChainView>
@@ -321,6 +326,19 @@ export const sessionTimeoutOf = ({ options, servers }: ManagerView): number =>
 /** Whether the manager was elected so recently that some servers may not have registered yet. */
 export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean =>
   view.nowMs - view.electedAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
+
+/**
+ * Whether the manager has found the tree so recently that it may be an old copy, and no server has had the
+ * time to say so. The registrations are then old, too, so `isOutdated` cannot tell. No chain may change yet:
+ * 1. The copy has epoch 17, in which n3 serves. Epoch 19 has dropped n3, and writes have committed since.
+ * 2. The manager writes epochs 18 and 19 of its own, for example for a server that joins.
+ * 3. The servers register. None has seen an epoch above 19, so n3 may restore the chain without those writes.
+ */
+// Rule: old-copy-outruns-servers
+export function mayBeOldCopy(view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean {
+  const { nowMs, foundAtMs } = view
+  return foundAtMs !== undefined && nowMs - foundAtMs < (limits.graceMs ?? sessionTimeoutOf(view))
+}
 
 /**
  * Whether a member is alive: its server is registered, and has the same incarnation (run of the process) as

@@ -26,4 +26,8 @@ export const HEALTH_RULES = {
     rule: 'a restarted member takes over from members whose disks hang',
     mutant: { change: () => null, noticed: { story: 'a restarted member takes over' } },
   },
+  'old-copy-outruns-servers': {
+    rule: 'a manager that has just found the tree changes no chain before the servers have had time to register',
+    mutant: { change: () => false, noticed: { story: 'a dropped member does not return' } },
+  },
 } as const satisfies Readonly<Record<string, BrokenRule>>

@@ -57,4 +57,49 @@ export const CARRIER_STORIES = {
     cluster.start(head.name)
     await mustCarry(cluster, head.name)
   },
+
+  async 'a dropped member does not return through an old copy of the coordinators'() {
+    const { cluster, head, tail } = await begin(2)
+    const { coordinators, observer, operator } = cluster
+    const spare = cluster.addServer()
+    spare.boot()
+    await cluster.seconds(1)
+    const putBack = coordinators.map((one) => one.copy())
+    const kept = observer.raft.committed.length
+    operator.drain(spare.name)
+    await cluster.seconds(0.2)
+    operator.drain(tail.name)
+    await cluster.seconds(2)
+    const newest = cluster.config('c0')
+    assert.deepEqual(serversOf(newest?.members ?? []), [head.name])
+
+    for (const one of coordinators) cluster.process(one.name)?.crash()
+    for (const one of coordinators) one.wipe()
+    for (const one of putBack) one()
+    observer.coordinatorsSetBack(kept, () => newest)
+    await cluster.seconds(5)
+    // The servers are slow to reconnect. Meanwhile the manager has reasons for as many epochs as it has lost.
+    for (const { name } of cluster.servers) cluster.process(name)?.pause()
+    for (const one of coordinators) cluster.start(one.name)
+    const isChanged = () => (cluster.config('c0')?.epoch ?? 0) > 1
+    const isManaged = () => [...cluster.managers.values()].some((manager) => manager.status().leads)
+    assert.ok(await cluster.until(isManaged, 5))
+    operator.scale(3)
+    await cluster.until(isChanged, 1)
+    operator.drain(spare.name)
+    await cluster.seconds(0.5)
+    for (const { name } of [tail, spare]) cluster.process(name)?.resume()
+    await cluster.seconds(4)
+    cluster.process(head.name)?.resume()
+    assert.equal(cluster.failure?.what, undefined)
+    assert.ok(!isChanged(), 'the manager has changed the chain of an old copy')
+
+    operator.scale(2)
+    operator.recover(cluster.servers)
+    assert.ok(await cluster.until(isChanged, 40), cluster.failure?.what ?? 'the operator recovers nothing')
+    for (const { name } of [tail, spare]) operator.undrain(name)
+    await finish(cluster)
+    checkStore(cluster)
+    assert.equal(cluster.failure?.what, undefined)
+  },
 }
