@@ -1,6 +1,6 @@
 /**
- * Everything that one run of an experiment has measured, and under which conditions. This is the JSON file that
- * `catenary compare` writes. Tables and charts are made from it and from nothing else.
+ * Everything that one run of an experiment has measured, and under which conditions. This is the JSON file
+ * that `catenary compare` writes. Tables and charts are made from it and from nothing else.
  */
 import type { Description } from './experiment/description.ts'
 
@@ -35,7 +35,9 @@ export interface Recorder {
   progress(share: number, doing: string): void
 }
 
-/** One short measurement of one contender at one point. All slices of a round are taken one after the other. */
+/**
+ * One short measurement of one contender at one point. All slices of a round are taken one after the other.
+ */
 export interface Slice {
   readonly contender: string
   /** Whether this is the second copy of the first contender. */
@@ -57,7 +59,9 @@ export interface Slice {
   readonly writes: Latencies | null
   /** The CPU time of each replica, `n1` first, divided by the successful requests. Null if it is unknown. */
   readonly cpuUs: readonly number[] | null
-  /** The share of a core that the load generator used. Near 1, it was the bottleneck. Null in a simulation. */
+  /**
+   * The share of a core that the load generator used. Near 1, it was the bottleneck. Null in a simulation.
+   */
   readonly clientCpuShare: number | null
   /** The share of a core that the relay of delayed or narrowed links used. Absent if there was none. */
   readonly relayCpuShare?: number
@@ -97,8 +101,13 @@ export interface SystemRecord {
   readonly id: string
   readonly title: string
   readonly kind: 'catenary' | 'peer'
+  /** For a peer, it begins with the product's name, such as `Valkey 9.1.0`. */
   readonly version: string
+  /** The year in which a peer's version was released. Absent if it is not known. */
+  readonly year?: number
   readonly replicas: number
+  /** Says whether a peer's reads are linearizable, and why. */
+  readonly reads?: string
   /** Says what has been synced, and where, when a write is acknowledged. */
   readonly durability: string
   /** Flags and configuration that matter, one per line. */
@@ -106,9 +115,6 @@ export interface SystemRecord {
   /** Describes the client that the load generator uses for this system. */
   readonly client: string
 }
-
-/** The consistency guarantee of a read. */
-export type ReadLevel = 'linearizable' | 'stale' | 'none'
 
 export interface Machine {
   readonly cpu: string

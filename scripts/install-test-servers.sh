@@ -61,6 +61,10 @@ and, for other tests:
                   python3-objgraph for the suite that it ships (scripts/kazoo-suite.py)
   python3-redis   a client of Redis Cluster, for the tests of the redis listener
 
+The packages of Debian 12 are old: their Redis has no WAITAOF, and their nats-server cannot sync every write. The
+comparison takes the first etcd, nats-server, redis-server or valkey-server on the PATH, and the ZooKeeper in
+ZOOKEEPER_CLASSPATH. `micromamba create -p DIR -c conda-forge redis-server` installs a recent Redis in DIR/bin.
+
 What is already there is skipped. Nothing is started, now or at the next boot: tests and comparison start their own.
 Needs a Debian or Ubuntu system and the right to install packages (root, or sudo).
 

@@ -21,8 +21,8 @@ export interface OurContender extends Named {
   readonly readsAt: Readers
   readonly consistency: 'strong' | 'eventual'
   /**
-   * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which runs
-   * without the optimizations that the other protocols lack.
+   * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which
+   * runs without the optimizations that the other protocols lack.
    */
   readonly deployed?: 'tcp' | 'nats' | 'redis'
 }
@@ -77,6 +77,12 @@ export const CONTENDERS: readonly Contender[] = [
   protocol('craq', { name: 'catenary-nats', title: 'Catenary over NATS', deployed: 'nats' }),
   protocol('craq', { name: 'catenary-redis', title: 'Catenary, Redis port', deployed: 'redis' }),
   peer('etcd', 'etcd', 'linearizable'),
+  peer('etcd-serializable', 'etcd, serializable reads', 'stale'),
   peer('zookeeper', 'ZooKeeper', 'stale'),
+  // A deposed leader can still answer a sync.
+  peer('zookeeper-sync', 'ZooKeeper, sync and read', 'stale'),
   peer('jetstream', 'JetStream', 'stale'),
+  peer('redis', 'Redis, one server', 'linearizable'),
+  // The master shows a write before the replicas have it.
+  peer('redis-waitaof', 'Redis, WAITAOF', 'stale'),
 ]

@@ -68,11 +68,13 @@ export type PeerSpec =
   | { readonly kind: 'jetstream'; readonly endpoints: readonly string[]; readonly bucket: string }
   /**
    * A Redis server. `replicas` lists further servers that take reads, as in a Redis Cluster. `wait` is the
-   * number of replicas that must confirm each write (the WAIT command), or 0.
+   * number of replicas that must have synced each write (the WAITAOF command), or 0.
    */
   | {
       readonly kind: 'redis'
       readonly endpoint: string
       readonly replicas?: readonly string[]
       readonly wait: number
+      /** The way through the relay of delayed links. Default: the client dials directly. */
+      readonly via?: string
     }

@@ -1,11 +1,17 @@
 /**
- * etcd with three Raft members. Linearizable reads use ReadIndex; serializable reads use a member's local
+ * etcd, a Raft group. Linearizable reads use ReadIndex; serializable reads use a member's local
  * state.
  */
-import type { SystemOptions } from '../system.ts'
-import { missingUnless, outputOf, type Version, versionOf, versionText } from './installed.ts'
+import { missingUnless, outputOf, type Version, versionOf } from './installed.ts'
 import { askJson } from './peer-process.ts'
-import { type PeerMember, peerSystem } from './peer-system.ts'
+import { type Peer, type PeerMember, peerSystem } from './peer-system.ts'
+import { releaseOf } from './releases.ts'
+import type { System, SystemOptions } from './system.ts'
+
+const READS = {
+  linearizable: 'linearizable: the member asks the leader, which asks a majority (ReadIndex)',
+  serializable: 'not linearizable: a member answers from its own copy',
+} as const
 
 /** The first version with the JSON API under /v3, which we use to find the leader. */
 const OLDEST: Version = [3, 4, 0]
@@ -14,7 +20,7 @@ const QUOTA_BYTES = 8 * 1024 ** 3
 
 const version = () => versionOf('etcd', ['--version'])
 
-/** Since version 3.5, etcd can run without fsync. It cannot sync periodically: it syncs always or never. */
+/** Recent versions can run without fsync. etcd cannot sync periodically: it syncs always or never. */
 const canSkipFsync = () => outputOf('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
 const clientUrl = ({ ports }: PeerMember) => `http://127.0.0.1:${ports[0]}`
@@ -28,12 +34,12 @@ const settings = ({ durability }: SystemOptions): string[] => [
   ...(durability === 'memory' ? ['--unsafe-no-fsync'] : []),
 ]
 
-export const etcd = peerSystem({
+const SERVERS = {
   id: 'etcd',
-  title: 'etcd',
-  effort: { ways: 2, startMs: 2000 },
-  supports: ({ durability, replicas }) =>
-    replicas % 2 === 1 && (durability === 'durable' || (durability === 'memory' && canSkipFsync())),
+  refusal({ durability }) {
+    if (durability === 'relaxed') return 'it cannot sync periodically; use the durability durable or memory'
+    return durability === 'memory' && !canSkipFsync() ? 'this version always syncs' : null
+  },
   missing: async () => missingUnless('etcd', version(), OLDEST),
   portsEach: 2,
   readyMs: 30_000,
@@ -54,28 +60,26 @@ export const etcd = peerSystem({
     const answer = await askJson(`${clientUrl(member)}/health`)
     return (answer as { health?: unknown } | null)?.health === 'true'
   },
-  async partOf(member) {
+  async leads(member) {
     const answer = await askJson(`${clientUrl(member)}/v3/maintenance/status`, {})
     const { header, leader = '0' } = answer as { header?: { member_id?: string }; leader?: string }
-    return leader === '0' ? 'unknown' : header?.member_id === leader ? 'leader' : 'follower'
+    return header?.member_id === leader
   },
-  describe: (options) => ({
-    version: versionText(version()),
-    durability:
-      options.durability === 'memory'
-        ? 'none (--unsafe-no-fsync)'
-        : 'fsync of the log of a majority before a write is acknowledged (the default)',
-    flags: [...settings(options), 'everything else as by default (heartbeat 100 ms, election 1000 ms)'],
-    client:
-      'gRPC by hand over one plain HTTP/2 connection per member, constant headers, no promise per operation, one write per iteration; ' +
-      'reads and writes round robin over the members, as etcd’s own benchmark does; the CPU share of the load process is recorded with every run',
-  }),
-  variants: (endpoints) => [
-    {
-      name: 'linearizable (ReadIndex)',
-      level: 'linearizable',
-      target: { kind: 'etcd', endpoints, reads: 'linearizable' },
-    },
-    { name: 'serializable', level: 'stale', target: { kind: 'etcd', endpoints, reads: 'serializable' } },
-  ],
-})
+} satisfies Partial<Peer>
+
+export const etcdSystem = (reads: keyof typeof READS): System =>
+  peerSystem({
+    ...SERVERS,
+    describe: (options) => ({
+      ...releaseOf('etcd', version()),
+      reads: READS[reads],
+      durability:
+        options.durability === 'memory'
+          ? 'never synced (--unsafe-no-fsync)'
+          : 'synced on a majority before it is acknowledged (the default)',
+      flags: [...settings(options), 'everything else as by default (heartbeat 100 ms, election 1000 ms)'],
+      client:
+        'gRPC over one plain HTTP/2 connection to each member; reads and writes go to the members in turn, as in etcd’s own benchmark',
+    }),
+    target: ({ near }) => ({ kind: 'etcd', endpoints: near, reads }),
+  })

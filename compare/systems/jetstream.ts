@@ -4,11 +4,12 @@
  */
 import { writeFile } from 'node:fs/promises'
 import { connect, DiscardPolicy, RetentionPolicy, StorageType } from 'nats'
-import type { SystemOptions } from '../system.ts'
 import { until } from '../until.ts'
 import { atLeast, missingUnless, type Version, versionOf, versionText } from './installed.ts'
 import { askJson } from './peer-process.ts'
 import { type PeerMember, peerSystem } from './peer-system.ts'
+import { releaseOf } from './releases.ts'
+import type { SystemOptions } from './system.ts'
 
 const BUCKET = 'bench'
 const READY_MS = 30_000
@@ -16,15 +17,18 @@ const READY_MS = 30_000
 const OLDEST: Version = [2, 9, 0]
 /** The first version in which `sync_interval` can be set, including to `always`. */
 const SYNC_ALWAYS: Version = [2, 10, 0]
+/** The oldest version in which we have seen that only one of several updates of a revision wins. */
+const ONE_UPDATE_WINS: Version = [2, 10, 27]
+const REPLICAS_MAX = 5
 
 const DURABILITY = {
-  durable: 'sync_interval: always: fsync of each write',
-  relaxed:
-    'file storage, sync_interval as by default (2 minutes): a write is acknowledged once a majority has it in files that are not yet synced',
-  memory: 'memory storage',
+  durable: 'synced on a majority before it is acknowledged (sync_interval: always)',
+  relaxed: 'not synced when a majority acknowledges it, but within two minutes (the default)',
+  memory: 'never synced (memory storage)',
 } as const
 
 const version = () => versionOf('nats-server', ['--version'])
+const has = (wanted: Version) => atLeast(version() ?? [0, 0, 0], wanted)
 
 interface StreamStatus {
   readonly account_details?: readonly {
@@ -37,13 +41,12 @@ interface StreamStatus {
 
 export const jetstream = peerSystem({
   id: 'jetstream',
-  title: 'NATS JetStream KV',
-  effort: { ways: 1, startMs: 1500 },
   lacks: ['scan'],
-  supports: ({ durability, replicas }) =>
-    replicas % 2 === 1 &&
-    replicas <= 5 &&
-    (durability !== 'durable' || atLeast(version() ?? [0, 0, 0], SYNC_ALWAYS)),
+  refusal({ durability, replicas }) {
+    if (replicas > REPLICAS_MAX) return `a stream has at most ${REPLICAS_MAX} replicas`
+    if (durability !== 'durable' || has(SYNC_ALWAYS)) return null
+    return `nats-server ${versionText(version())} cannot sync every write; install ${versionText(SYNC_ALWAYS)} or later, or use the durability relaxed`
+  },
   missing: async () => missingUnless('nats-server', version(), OLDEST),
   portsEach: 3,
   readyMs: READY_MS,
@@ -68,29 +71,31 @@ export const jetstream = peerSystem({
   },
   prepare: makeBucket,
   /** If there is only one server, it is the leader, although JetStream does not report it as such. */
-  async partOf({ name, ports }) {
+  async leads({ name, ports }) {
     const status = (await askJson(
       `http://127.0.0.1:${ports[2]}/jsz?accounts=true&streams=true`,
     )) as StreamStatus
     const streams = (status.account_details ?? []).flatMap((account) => account.stream_detail ?? [])
-    const { cluster = { leader: name } } = streams.find((stream) => stream.name === `KV_${BUCKET}`) ?? {}
-    return !cluster.leader ? 'unknown' : cluster.leader === name ? 'leader' : 'follower'
+    const bucket = streams.find((stream) => stream.name === `KV_${BUCKET}`)
+    if (bucket === undefined) throw new Error(`${name} has no bucket`)
+    return bucket.cluster === undefined || bucket.cluster.leader === name
   },
   describe: ({ durability, replicas }) => ({
-    version: versionText(version()),
+    ...releaseOf('nats-server', version()),
+    reads: `not linearizable: any replica answers from its own copy (direct get)${
+      has(ONE_UPDATE_WINS) || replicas === 1
+        ? ''
+        : '; in 2.9.10, several updates of one revision can also all win, which 2.10.27 has mended'
+    }`,
     durability: DURABILITY[durability],
     flags: [
       `bucket: num_replicas ${replicas}, ${durability === 'memory' ? 'memory' : 'file'} storage, history 1, allow_direct`,
       ...(durability === 'durable' ? ['sync_interval: always'] : []),
       'everything else as by default',
     ],
-    client:
-      'the text protocol by hand over one connection per server, no promise per operation, one write per iteration; round robin; reads are direct gets, ' +
-      'answered by any replica; the CPU share of the load process is recorded with every run',
+    client: 'the text protocol of NATS, pipelined on one connection to each server, in turn',
   }),
-  variants: (endpoints) => [
-    { name: 'direct get', level: 'stale', target: { kind: 'jetstream', endpoints, bucket: BUCKET } },
-  ],
+  target: ({ near }) => ({ kind: 'jetstream', endpoints: near, bucket: BUCKET }),
 })
 
 /**

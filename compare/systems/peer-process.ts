@@ -99,10 +99,11 @@ export class PeerProcess {
    *
    * @throws if the process exits first or the wait times out. The error includes the end of its log.
    */
-  async ready(timeoutMs: number): Promise<void> {
+  async ready(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const endMs = performance.now() + timeoutMs
     let reason = ''
     for (;;) {
+      signal?.throwIfAborted()
       this.assertRunning()
       try {
         if ((await this.command.isReady?.()) !== false) return

@@ -2,9 +2,11 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '../../sim/local-cluster/free-ports.ts'
+import { isPlain } from '../experiment/network.ts'
+import type { PeerSpec } from '../load/target.ts'
 import type { SystemRecord } from '../results.ts'
-import type { RunningSystem, System, SystemOptions, Variant } from '../system.ts'
 import { PeerGroup } from './process-group.ts'
+import type { RunningSystem, System, SystemOptions } from './system.ts'
 
 /** One server process, before it is started. */
 export interface PeerMember {
@@ -15,7 +17,10 @@ export interface PeerMember {
   readonly ports: readonly number[]
 }
 
-export interface Peer extends Omit<System, 'kind' | 'start'> {
+/** `refusal` gives only the store's own reasons. No peer has several chains, or delayed or narrowed links. */
+export interface Peer extends Omit<System, 'start'> {
+  /** The beginning of the members' names. */
+  readonly id: string
   readonly portsEach: number
   readonly readyMs: number
   /** The number of server processes. Default: one for each replica. */
@@ -30,42 +35,42 @@ export interface Peer extends Omit<System, 'kind' | 'start'> {
   isReady(member: PeerMember, all: readonly PeerMember[]): Promise<boolean>
   /** Prepares the store for a load, after all members are ready. */
   prepare?(all: readonly PeerMember[], options: SystemOptions): Promise<void>
-  /** Returns the current role of a member. May throw if the role is unknown. */
-  partOf(member: PeerMember, all: readonly PeerMember[]): Promise<string>
-  /** Describes how the store was run, for the report. `title` defaults to the system's title. */
-  describe(
+  /** Checks whether a member is the leader now. @throws if the member does not serve. */
+  leads(member: PeerMember): Promise<boolean>
+  /** Describes how the store was run, for the report. */
+  describe(options: SystemOptions): Omit<SystemRecord, 'id' | 'title' | 'kind' | 'replicas'>
+  /** @param addresses - the leader, and the members among which the client spreads its requests. */
+  target(
+    addresses: { readonly leader: string; readonly near: readonly string[] },
     options: SystemOptions,
-  ): Pick<SystemRecord, 'version' | 'durability' | 'flags' | 'client'> & { readonly title?: string }
-  variants(endpoints: readonly string[], options: SystemOptions): readonly Variant[]
+  ): PeerSpec
 }
 
 export function peerSystem(peer: Peer): System {
-  const { id, title, effort, lacks = [], supports, missing } = peer
+  const { lacks = [], missing } = peer
+  const refusal: System['refusal'] = (point) => {
+    if (!isPlain(point.network)) return 'only the links of Catenary’s own servers can be delayed or narrowed'
+    return point.chains > 1 ? 'it has no chains' : peer.refusal(point)
+  }
   const start = async (options: SystemOptions): Promise<RunningSystem> => {
     const { group, members } = await startMembers(peer, options)
-    const endpoints = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)
+    const addressOf = (server = '') => `127.0.0.1:${members.find(({ name }) => name === server)?.ports[0]}`
     return {
-      record: { id, title, kind: 'peer', replicas: members.length, ...peer.describe(options) },
-      variants: peer.variants(endpoints, options).map(({ target, ...variant }) => ({
-        ...variant,
-        target,
-        ...('endpoints' in target && { attached: endpoints.map((one) => ({ ...target, endpoints: [one] })) }),
-      })),
-      processes: () =>
-        Promise.all(
-          group.running.map(async ({ name, pid }) => {
-            const member = members.find((one) => one.name === name) as PeerMember
-            return { name, pid, part: await peer.partOf(member, members).catch(() => 'unknown') }
-          }),
-        ),
-      traffic: async () => null,
-      kill: (name) => group.kill(name),
-      restart: (name) => group.restart(name),
-      limit: (percent) => group.limit(percent),
+      record: { kind: 'peer', replicas: members.length, ...peer.describe(options) },
+      servers: group.running.map(({ name, pid }) => ({ name, pid })),
+      async members() {
+        const leads = await Promise.all(members.map((member) => peer.leads(member).catch(() => null)))
+        const named = (isLeader: boolean) =>
+          members.filter((_, i) => leads[i] === isLeader).map(({ name }) => name)
+        if (named(true).length !== 1) throw new Error(`${peer.id} has ${named(true).length} leaders`)
+        return [...named(true), ...named(false)]
+      },
+      target: ({ members: [leader], near }) =>
+        peer.target({ leader: addressOf(leader), near: near.map((server) => addressOf(server)) }, options),
       stop: () => group.end(),
     }
   }
-  return { id, title, kind: 'peer', effort, lacks, supports, missing, start }
+  return { lacks, refusal, missing, start }
 }
 
 /**
@@ -90,7 +95,7 @@ export async function startMembers(
     return { ...member, program, args, isReady: () => peer.isReady(member, members) }
   })
   const group = new PeerGroup(await Promise.all(commands), peer.readyMs)
-  await group.start()
+  await group.start(options.signal)
   try {
     await peer.prepare?.(members, options)
   } catch (error) {

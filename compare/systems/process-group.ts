@@ -1,11 +1,9 @@
 /** The server processes of one store. Either all of them start, or none is left running. */
-import { type CpuQuota, openCpuQuota } from '../cpu-quota.ts'
 import { type PeerCommand, PeerProcess } from './peer-process.ts'
 
 export class PeerGroup {
   readonly processes: readonly PeerProcess[]
   readonly #readyMs: number
-  #quota: CpuQuota | null = null
 
   constructor(commands: readonly PeerCommand[], readyMs: number) {
     this.processes = commands.map((command) => new PeerProcess(command))
@@ -17,12 +15,12 @@ export class PeerGroup {
   }
 
   /** @throws the error of the first process that fails. The other processes are then stopped. */
-  async start(): Promise<void> {
+  async start(signal?: AbortSignal): Promise<void> {
     try {
       // Launch the processes one at a time. If they were launched in parallel and one failed, another could
       // start after the cleanup and be left running.
       for (const process of this.processes) await process.launch()
-      await Promise.all(this.processes.map((process) => process.ready(this.#readyMs)))
+      await Promise.all(this.processes.map((process) => process.ready(this.#readyMs, signal)))
     } catch (error) {
       await this.end()
       throw error
@@ -44,14 +42,6 @@ export class PeerGroup {
   /** Stops the processes. Never throws. */
   async end(): Promise<void> {
     await Promise.all(this.processes.map((process) => process.end()))
-    this.#quota?.close()
-    this.#quota = null
-  }
-
-  /** Limits each process that runs now to a share of one core. @throws where the machine cannot do that. */
-  limit(percent: number): void {
-    this.#quota ??= openCpuQuota()
-    for (const process of this.running) this.#quota.limit(process.name, process.pid, percent)
   }
 
   #named(name: string): PeerProcess {

@@ -1,16 +1,41 @@
-/** Redis in two setups: a single server, and a master whose writes wait for its replicas (WAIT). */
-import type { System, SystemOptions } from '../system.ts'
-import { missingUnless, versionOf, versionText } from './installed.ts'
+/** Redis or Valkey in two setups: a single server, and a master whose writes are synced on every replica. */
+import { atLeast, missingUnless, outputOf, type Version, versionIn } from './installed.ts'
 import { ask } from './peer-process.ts'
-import { peerSystem } from './peer-system.ts'
+import { type Peer, peerSystem } from './peer-system.ts'
+import { releaseOf } from './releases.ts'
+import type { SystemOptions } from './system.ts'
+
+const OLDEST: Version = [5, 0, 0]
+/** The first version with WAITAOF. */
+const WAITAOF: Version = [7, 2, 0]
+const WAITAOF_ADVICE =
+  'a Redis with WAITAOF (7.2 or later) is not installed: put redis-server 8 or valkey-server 9 on the PATH; conda-forge has both'
 
 const DURABILITY = {
-  durable: { flags: ['--appendonly yes', '--appendfsync always'], says: 'appendfsync always' },
-  relaxed: { flags: ['--appendonly yes', '--appendfsync everysec'], says: 'appendfsync everysec' },
-  memory: { flags: ['--appendonly no'], says: 'appendonly no' },
+  durable: {
+    flags: ['--appendonly yes', '--appendfsync always'],
+    says: 'synced on the only server before it is acknowledged (appendfsync always)',
+  },
+  relaxed: {
+    flags: ['--appendonly yes', '--appendfsync everysec'],
+    says: 'not synced when it is acknowledged, but within about a second (appendfsync everysec)',
+  },
+  memory: { flags: ['--appendonly no'], says: 'never synced (appendonly no)' },
 } as const
 
-const redisVersion = () => versionOf('redis-server', ['--version'])
+/** Returns the first installed server that has WAITAOF, or else any that is installed. */
+function installed() {
+  const servers = ['redis-server', 'valkey-server'].flatMap((program) => {
+    const output = outputOf(program, ['--version']) ?? ''
+    const version = versionIn(output)
+    const product = output.startsWith('Valkey') ? 'Valkey' : 'Redis'
+    return version === null ? [] : [{ program, product, version, hasWaitAof: atLeast(version, WAITAOF) }]
+  })
+  const none = { program: 'redis-server', product: 'Redis', version: null, hasWaitAof: false }
+  return servers.find(({ hasWaitAof }) => hasWaitAof) ?? servers[0] ?? none
+}
+
+const release = () => releaseOf(installed().product, installed().version)
 
 const settings = ({ durability }: SystemOptions): string[] => [
   // Disable periodic snapshots. They do not make writes durable, and are not part of the comparison.
@@ -21,77 +46,73 @@ const settings = ({ durability }: SystemOptions): string[] => [
   '--repl-diskless-sync-delay 0',
 ]
 
-type Shape = Pick<System, 'id' | 'title' | 'supports'> & {
-  /** The number of servers: the master, and the replicas that each write waits for. */
-  readonly size: (options: SystemOptions) => number
-}
-
-const redisSystem = ({ size, ...names }: Shape): System =>
-  peerSystem({
-    ...names,
-    effort: { ways: 1, startMs: 500 },
-    lacks: ['scan'],
-    missing: async () => missingUnless('redis-server', redisVersion(), [5, 0, 0]),
-    portsEach: 1,
-    readyMs: 20_000,
-    size,
-    command: ({ directory, ports: [port] }, [master], options) => [
-      'redis-server',
-      '--port',
-      String(port),
-      '--bind',
-      '127.0.0.1',
-      '--dir',
-      directory,
-      ...settings(options).flatMap((setting) => setting.split(' ')),
-      ...(port === master?.ports[0] ? [] : ['--replicaof', '127.0.0.1', String(master?.ports[0])]),
-    ],
-    isReady: async ({ ports }) => /role:master|master_link_status:up/.test(await redisInfo(ports[0])),
-    partOf: async ({ ports }) => ((await redisInfo(ports[0])).includes('role:master') ? 'master' : 'replica'),
-    describe(options) {
-      const wait = size(options) - 1
-      const { says } = DURABILITY[options.durability]
-      const common = {
-        version: versionText(redisVersion()),
-        client: `RESP2 by hand, no promise per operation, one write per iteration and connection; ${wait === 0 ? 'one connection, all that is outstanding pipelined' : 'WAIT holds its connection up, so each outstanding write has one of 64 connections (like redis-benchmark -c 64); reads have their own'}`,
-      }
-      if (wait === 0) return { ...common, durability: says, flags: settings(options) }
-      return {
-        ...common,
-        title: `Redis, SET then WAIT ${wait}`,
-        durability: `${says} on every server; WAIT ${wait} confirms that ${wait} replicas have received the write`,
-        flags: [
-          ...settings(options),
-          `${wait} replicas: --replicaof, same durability`,
-          `writes: SET, WAIT ${wait} 5000`,
-        ],
-      }
-    },
-    // Reads go to the master, so they are never stale. They may return a write that the replicas do not have
-    // yet, which a failover then loses.
-    variants([endpoint = ''], options) {
-      const wait = size(options) - 1
-      const target = { kind: 'redis', endpoint, wait } as const
-      return [{ name: 'master', level: wait === 0 ? 'linearizable' : 'none', target }]
-    },
-  })
-
-/**
- * A single Redis server. It is measured once, beside the stores with three replicas, and is left out of
- * experiments that vary the number of replicas.
- */
-export const redis = redisSystem({
+const SERVERS = {
   id: 'redis',
-  title: 'Redis, one server',
-  supports: ({ replicas }) => replicas === 3,
+  lacks: ['scan'],
+  portsEach: 1,
+  readyMs: 30_000,
+  command: ({ directory, ports: [port] }, [master], options) => [
+    installed().program,
+    '--port',
+    String(port),
+    '--bind',
+    '127.0.0.1',
+    '--dir',
+    directory,
+    ...settings(options).flatMap((setting) => setting.split(' ')),
+    ...(port === master?.ports[0] ? [] : ['--replicaof', '127.0.0.1', String(master?.ports[0])]),
+  ],
+  isReady: async ({ ports }) => /role:master|master_link_status:up/.test(await redisInfo(ports[0])),
+  leads: async ({ ports }) => (await redisInfo(ports[0])).includes('role:master'),
+} satisfies Partial<Peer>
+
+/** One server, however many replicas the other systems have. It shows what replication costs at all. */
+export const redis = peerSystem({
+  ...SERVERS,
   size: () => 1,
+  refusal: ({ faults }) =>
+    faults.some(({ type, replica }) => type === 'kill' || replica > 0)
+      ? 'it has only one server, so its only possible fault is a slow n1'
+      : null,
+  missing: async () => missingUnless('redis-server', installed().version, OLDEST),
+  describe: (options) => ({
+    ...release(),
+    reads: 'linearizable, because there is only one copy',
+    durability: DURABILITY[options.durability].says,
+    flags: settings(options),
+    client: 'RESP2, pipelined on one connection',
+  }),
+  target: ({ leader }) => ({ kind: 'redis', endpoint: leader, wait: 0 }),
 })
 
-export const redisWait = redisSystem({
-  id: 'redis-wait',
-  title: 'Redis, SET then WAIT for all replicas',
-  supports: ({ replicas }) => replicas >= 2,
-  size: ({ replicas }) => replicas,
+export const redisWaitAof = peerSystem({
+  ...SERVERS,
+  refusal({ durability, replicas, faults }) {
+    if (replicas < 2) return 'it needs at least two replicas; the protocol `redis` is a single server'
+    if (durability !== 'durable') return 'WAITAOF waits for syncs, so its durability is always `durable`'
+    if (faults.some(({ type }) => type === 'kill'))
+      return 'it runs without Sentinel, and waits for all replicas, so no write succeeds after a kill'
+    return null
+  },
+  missing: async () => (installed().hasWaitAof ? null : WAITAOF_ADVICE),
+  /** A replica syncs nothing until it has written its first file, some time after its link is up. */
+  async prepare([master, ...replicas]) {
+    const request = `SET ready 1\r\nDEL ready\r\nWAITAOF 1 ${replicas.length} 30000\r\nQUIT\r\n`
+    const answer = await ask(master?.ports[0] ?? 0, request, () => false, 35_000)
+    if (!answer.includes(`:1\r\n:${replicas.length}\r\n`))
+      throw new Error(`redis: the replicas do not sync: ${JSON.stringify(answer)}`)
+  },
+  describe: (options) => ({
+    ...release(),
+    reads:
+      'at the master, and not linearizable across a failover: a read can return a write that no replica has yet',
+    durability: `synced on every replica before it counts (appendfsync always, WAITAOF 1 ${options.replicas - 1})`,
+    flags: [...settings(options), 'no Sentinel and no cluster, so there is no failover'],
+    client:
+      'RESP2; the writes of one iteration share a connection and one WAITAOF, and reads have a connection of their own; ' +
+      'a WAIT precedes each WAITAOF, because a pipelined WAITAOF alone takes up to a second (findings/redis-waitaof-second.sh)',
+  }),
+  target: ({ leader }, { replicas }) => ({ kind: 'redis', endpoint: leader, wait: replicas - 1 }),
 })
 
 /** @throws where the server is still loading. */

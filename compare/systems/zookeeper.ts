@@ -1,17 +1,27 @@
-/** Apache ZooKeeper with three members. Reads use a member's local state, optionally after a `sync`. */
+/** Apache ZooKeeper. Reads use a member's local state, optionally after a `sync`. */
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
-import type { SystemOptions, Variant } from '../system.ts'
+import { delimiter } from 'node:path'
 import { until } from '../until.ts'
-import { missingUnless, outputOf, versionIn, versionText } from './installed.ts'
+import { missingUnless, outputOf, versionIn } from './installed.ts'
 import { ask, PEERS_ADVICE } from './peer-process.ts'
 import { type Peer, peerSystem } from './peer-system.ts'
+import { releaseOf } from './releases.ts'
+import type { System, SystemOptions } from './system.ts'
+
+const READS = {
+  stale: 'not linearizable: a member answers from its own copy',
+  sync: 'a sync precedes each read; that is linearizable only until a leader is deposed, because the leader answers it without a majority',
+} as const
 
 /**
  * From Debian's packages `zookeeper` and `libslf4j-java`. The first jar lists its other dependencies itself.
  */
 const JAR = '/usr/share/java/zookeeper.jar'
 const LOGGER_JAR = '/usr/share/java/slf4j-simple.jar'
+/** `ZOOKEEPER_CLASSPATH` chooses another installation, such as the `lib/*` of Apache's own archive. */
+const ownClassPath = () => process.env['ZOOKEEPER_CLASSPATH']
+const classPath = () => ownClassPath() ?? [JAR, LOGGER_JAR].join(delimiter)
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
 /** Generous, because three JVMs may have to start on two busy cores. */
 const READY_MS = 60_000
@@ -25,15 +35,16 @@ interface JavaOptions {
 const MEASURED: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
 function missing(): string | null {
-  if (!existsSync(JAR)) return `zookeeper is not installed (no ${JAR}): ${PEERS_ADVICE}`
-  if (!existsSync(LOGGER_JAR)) return `zookeeper has no logger (no ${LOGGER_JAR}): ${PEERS_ADVICE}`
+  const absent = ownClassPath() === undefined ? [JAR, LOGGER_JAR].find((jar) => !existsSync(jar)) : undefined
+  if (absent !== undefined) return `zookeeper is not installed (no ${absent}): ${PEERS_ADVICE}`
   if (outputOf('java', ['-version']) === null) return `java is not installed: ${PEERS_ADVICE}`
+  if (ownClassPath() !== undefined && version() === null) return 'ZOOKEEPER_CLASSPATH has no ZooKeeper'
   return missingUnless('zookeeper', version(), [3, 5, 0])
 }
 
 /** Asks the jar for its version. */
 const version = () =>
-  versionIn(outputOf('java', ['-cp', JAR, 'org.apache.zookeeper.version.VersionInfoMain']) ?? '')
+  versionIn(outputOf('java', ['-cp', classPath(), 'org.apache.zookeeper.version.VersionInfoMain']) ?? '')
 
 const settings = ({ tickMs }: JavaOptions): string[] => [
   `tickTime=${tickMs}`,
@@ -50,12 +61,11 @@ const javaFlags = ({ heap }: JavaOptions, { durability }: SystemOptions): string
 ]
 
 /** @param java - options for the JVMs. Default: those that the comparison uses. */
-export const zookeeperPeer = (java: JavaOptions = MEASURED): Peer => ({
+export const zookeeperPeer = (java: JavaOptions = MEASURED, reads: keyof typeof READS = 'stale'): Peer => ({
   id: 'zookeeper',
-  title: 'Apache ZooKeeper',
-  effort: { ways: 2, startMs: 3500 },
   lacks: ['scan'],
-  supports: ({ durability, replicas }) => replicas % 2 === 1 && durability !== 'relaxed',
+  refusal: ({ durability }) =>
+    durability === 'relaxed' ? 'it cannot sync periodically; use the durability durable or memory' : null,
   missing: async () => missing(),
   portsEach: 3,
   readyMs: READY_MS,
@@ -74,38 +84,31 @@ export const zookeeperPeer = (java: JavaOptions = MEASURED): Peer => ({
     await writeFile(`${directory}/data/myid`, `${index + 1}\n`)
     await writeFile(`${directory}/zoo.cfg`, `${lines.join('\n')}\n`)
     const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'
-    const flags = [...javaFlags(java, options), logLevel, '-cp', `${JAR}:${LOGGER_JAR}`]
+    const flags = [...javaFlags(java, options), logLevel, '-cp', classPath()]
     return ['java', ...flags, MAIN, `${directory}/zoo.cfg`]
   },
   isReady: async ({ ports }) => (await modeOf(ports[0])) !== null,
-  partOf: async ({ ports }) => (await modeOf(ports[0])) ?? 'unknown',
+  async leads({ name, ports }) {
+    const mode = await modeOf(ports[0])
+    if (mode === null) throw new Error(`${name} does not serve`)
+    return mode !== 'follower'
+  },
   describe: (options) => ({
-    version: versionText(version()),
+    ...releaseOf('ZooKeeper', version()),
+    reads: READS[reads],
     durability:
       options.durability === 'memory'
-        ? 'none (forceSync=no: the log is written, never waited for)'
-        : 'fsync of the log of a majority before a write is acknowledged (forceSync=yes, the default)',
-    flags: [
-      ...javaFlags(java, options),
-      ...settings(java),
-      'sync, then read: the leader answers sync without asking a majority, so such a read is linearizable only while the leader is not deposed',
-    ],
+        ? 'never synced (forceSync=no)'
+        : 'synced on a majority before it is acknowledged (forceSync=yes, the default)',
+    flags: [...javaFlags(java, options), ...settings(java)],
     client:
-      'raw frames of the client protocol, no promise per operation, one write per iteration; two sessions with each member, one for reads and one for writes ' +
-      '(a session is answered in order, so reads behind writes would wait for them), round robin; the CPU share of the load process is recorded with every run',
+      'two pipelined sessions with each member, in turn: one for reads and one for writes, because a read waits for the earlier writes of its session',
   }),
-  variants: zookeeperVariants,
+  target: ({ near }) => ({ kind: 'zookeeper', endpoints: near, reads }),
 })
 
-export const zookeeper = peerSystem(zookeeperPeer())
-
-export function zookeeperVariants(endpoints: readonly string[]): readonly Variant[] {
-  const target = { kind: 'zookeeper', endpoints } as const
-  return [
-    { name: 'any member', level: 'stale', target: { ...target, reads: 'stale' } },
-    { name: 'sync, then read', level: 'linearizable', target: { ...target, reads: 'sync' } },
-  ]
-}
+export const zookeeperSystem = (reads: keyof typeof READS): System =>
+  peerSystem(zookeeperPeer(MEASURED, reads))
 
 /** Waits until a member leads or follows. @throws where it does neither in time. */
 export const untilServing = (clientPort: number): Promise<string> =>

@@ -4,17 +4,34 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { connect } from 'nats'
+import { vi } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { tokenOf } from '../../compare/load/peers/jetstream-driver.ts'
 import { pathOf } from '../../compare/load/peers/zookeeper-driver.ts'
 import type { Target, TargetSpec, WireOperation } from '../../compare/load/target.ts'
-import type { System } from '../../compare/system.ts'
-import { etcd } from '../../compare/systems/etcd.ts'
-import { jetstream } from '../../compare/systems/jetstream.ts'
-import { redis, redisWait } from '../../compare/systems/redis.ts'
-import { zookeeper } from '../../compare/systems/zookeeper.ts'
+import { PEERS } from '../../compare/systems/peers.ts'
+import type { RunningSystem, System } from '../../compare/systems/system.ts'
 
-export const PEERS: readonly System[] = [etcd, zookeeper, jetstream, redis, redisWait]
+export function peerNamed(name: string): System {
+  const system = PEERS[name]
+  if (system === undefined) throw new Error(`no peer is named ${name}`)
+  return system
+}
+
+/** Three durable replicas, with nothing delayed and no faults. */
+export const PLAIN_POINT = {
+  replicas: 3,
+  chains: 1,
+  durability: 'durable',
+  network: { links: [], bandwidths: {}, sites: {} },
+  faults: [],
+} as const
+
+/** Describes a client that uses all members. */
+export async function targetOf(running: RunningSystem): Promise<TargetSpec> {
+  const members = await vi.waitFor(() => running.members(), { timeout: 30_000 })
+  return running.target({ name: 'client1', members, near: members })
+}
 
 export const bytes = (text: string) => new TextEncoder().encode(text)
 

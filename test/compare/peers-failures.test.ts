@@ -4,13 +4,21 @@ import { delimiter, join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openTarget } from '../../compare/load/open-target.ts'
 import type { WireOperation } from '../../compare/load/target.ts'
-import type { SystemOptions } from '../../compare/system.ts'
-import { etcd } from '../../compare/systems/etcd.ts'
-import { jetstream } from '../../compare/systems/jetstream.ts'
 import { PeerProcess } from '../../compare/systems/peer-process.ts'
-import { redis } from '../../compare/systems/redis.ts'
-import { zookeeper } from '../../compare/systems/zookeeper.ts'
-import { bytes, mustBeThere, processesIn, submitAll, submitOne, withFolder } from './peer-kit.ts'
+import type { SystemOptions } from '../../compare/systems/system.ts'
+import {
+  bytes,
+  mustBeThere,
+  PLAIN_POINT,
+  peerNamed,
+  processesIn,
+  submitAll,
+  submitOne,
+  targetOf,
+  withFolder,
+} from './peer-kit.ts'
+
+const [etcd, jetstream, redis] = [peerNamed('etcd'), peerNamed('jetstream'), peerNamed('redis')]
 
 afterEach(() => {
   vi.unstubAllEnvs()
@@ -32,22 +40,22 @@ async function fake(directory: string, name: string, script: string): Promise<vo
 }
 
 test.each([
-  { system: etcd, durability: 'durable', part: 'leader' },
-  { system: jetstream, durability: 'relaxed', part: 'follower' },
-  { system: zookeeper, durability: 'durable', part: 'follower' },
+  { name: 'etcd', durability: 'durable', position: 0 },
+  { name: 'jetstream', durability: 'relaxed', position: 1 },
+  { name: 'zookeeper', durability: 'durable', position: 1 },
 ] as const)(
-  '$system.id: a $part is killed during a run, and comes back',
-  async ({ system, durability, part }) => {
+  '$name: the member at position $position is killed during a run',
+  async ({ name, durability, position }) => {
+    const system = peerNamed(name)
     await mustBeThere(system)
     await withFolder(async (directory) => {
       const running = await system.start(options(directory, durability))
       try {
-        const [variant] = running.variants
-        if (variant === undefined) throw new Error('no variant')
-        const target = await openTarget(variant.target, { retries: true })
+        const target = await openTarget(await targetOf(running), { retries: true })
         try {
-          const victim = (await running.processes()).find((one) => one.part === part)
-          if (victim === undefined) throw new Error(`no ${part}`)
+          const members = await running.members()
+          const victim = running.servers.find((server) => server.name === members[position])
+          if (victim === undefined) throw new Error(`no member at position ${position}`)
           const write = (i: number): WireOperation => ({
             type: 'insert',
             key: `k${i % 50}`,
@@ -58,15 +66,13 @@ test.each([
             target,
             Array.from({ length: 200 }, (_, i) => write(i)),
           )
-          await running.kill(victim.name)
+          process.kill(victim.pid, 'SIGKILL')
           // Every write gets an answer. A write that was in flight at the killed member may get an error.
           for (const answer of await inFlight)
             if (answer !== null) expect(answer).toMatch(/127\.0\.0\.1:\d+|error|unavailable|503/)
           await expect.poll(() => submitOne(target, write(1)), { interval: 50 }).toBe(null)
-          expect((await running.processes()).map(({ name }) => name)).not.toContain(victim.name)
-          await running.restart(victim.name)
-          expect((await running.processes()).map(({ name }) => name)).toContain(victim.name)
-          await expect.poll(() => submitOne(target, write(2)), { interval: 50 }).toBe(null)
+          await expect.poll(() => running.members()).toHaveLength(2)
+          expect(await running.members()).not.toContain(victim.name)
         } finally {
           await target.close()
         }
@@ -131,6 +137,7 @@ test('what is not installed, or too old, comes with advice', async () => {
       'etcd 3.3.25 is too old, 3.4.0 is needed: scripts/install-test-servers.sh --peers installs it',
     )
     await fake(directory, 'redis-server', 'exit 127')
+    await fake(directory, 'valkey-server', 'exit 127')
     expect(await redis.missing()).toBe(
       'redis-server is not installed: scripts/install-test-servers.sh --peers installs it',
     )
@@ -141,14 +148,25 @@ test('what is not installed, or too old, comes with advice', async () => {
   })
 })
 
+test.each([
+  { valkey: 'exit 127', advice: expect.stringContaining('WAITAOF (7.2 or later) is not installed') },
+  { valkey: 'echo "Valkey server v=9.1.0"', advice: null },
+])('an old Redis has no WAITAOF, and Valkey can stand in: $valkey', async ({ valkey, advice }) => {
+  await withFolder(async (directory) => {
+    await fake(directory, 'redis-server', 'echo "Redis server v=7.0.15"')
+    await fake(directory, 'valkey-server', valkey)
+    expect(await peerNamed('redis-waitaof').missing()).toEqual(advice)
+  })
+})
+
 test('JetStream syncs each write only from 2.10 on', async () => {
   await withFolder(async (directory) => {
     await fake(directory, 'nats-server', 'echo "nats-server: v2.9.10"')
-    expect(jetstream.supports({ durability: 'durable', replicas: 3 })).toBe(false)
-    expect(jetstream.supports({ durability: 'relaxed', replicas: 3 })).toBe(true)
+    expect(jetstream.refusal(PLAIN_POINT)).toMatch('2.9.10 cannot sync every write')
+    expect(jetstream.refusal({ ...PLAIN_POINT, durability: 'relaxed' })).toBe(null)
   })
   await withFolder(async (directory) => {
     await fake(directory, 'nats-server', 'echo "nats-server: v2.10.4"')
-    expect(jetstream.supports({ durability: 'durable', replicas: 3 })).toBe(true)
+    expect(jetstream.refusal(PLAIN_POINT)).toBe(null)
   })
 })

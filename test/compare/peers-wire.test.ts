@@ -65,15 +65,23 @@ describe('redis', () => {
     expect(it.answers).toEqual(['0: done', '1: done', '2: done', '3: LOADING the data'])
   })
 
-  test('a write counts once WAIT has told of enough replicas', () => {
+  test('the writes of one iteration count once their WAITAOF has told of every server', () => {
     const it = world((wire) => new RedisDriver(wire, 2))
     it.feed(Buffer.from('+PONG\r\n'))
-    it.submit(update('a', '1'))
-    it.submit(update('a', '2'))
-    it.feed(Buffer.from('+OK\r\n'))
+    for (const values of [['1', '2'], ['3'], ['4'], []]) {
+      for (const value of values) it.submit(update('a', value))
+      it.driver.onFlush?.()
+    }
+    const commands = it
+      .written()
+      .toString()
+      .match(/[A-Z]+/g)
+    expect(commands?.join(' ')).toBe('SET SET WAIT WAITAOF SET WAIT WAITAOF SET WAIT WAITAOF')
+    it.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
     expect(it.answers).toEqual([])
-    it.feed(Buffer.from(':2\r\n+OK\r\n:1\r\n'))
-    expect(it.answers).toEqual(['0: done', '1: WAIT: 1 of 2 replicas confirmed'])
+    it.feed(Buffer.from('*2\r\n:1\r\n:2\r\n+OK\r\n:2\r\n*2\r\n:1\r\n:1\r\n+OK\r\n:2\r\n*2\r\n:0\r\n:2\r\n'))
+    const failed = 'WAITAOF: 2 of 3 servers have synced'
+    expect(it.answers).toEqual(['0: done', '1: done', `2: ${failed}`, `3: ${failed}`])
   })
 })
 

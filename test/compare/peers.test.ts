@@ -1,67 +1,73 @@
 import { describe, expect, test } from 'vitest'
+import { CONTENDERS } from '../../compare/experiment/contenders.ts'
+import { networkOf } from '../../compare/experiment/network.ts'
 import { openTarget } from '../../compare/load/open-target.ts'
-import type { Target, WireOperation } from '../../compare/load/target.ts'
-import type { RunningSystem, System } from '../../compare/system.ts'
+import type { Target, TargetSpec, WireOperation } from '../../compare/load/target.ts'
+import { PEERS } from '../../compare/systems/peers.ts'
 import {
   bytes,
   isAlive,
   mustBeThere,
   openReader,
-  PEERS,
+  PLAIN_POINT,
+  peerNamed,
   processesIn,
   type Reader,
   submitAll,
   submitOne,
+  targetOf,
   withFolder,
 } from './peer-kit.ts'
-
-/** Returns the strictest durability setting that this system supports with three replicas. */
-function durabilityOf(system: System) {
-  const durability = (['durable', 'relaxed'] as const).find((durability) =>
-    system.supports({ durability, replicas: 3 }),
-  )
-  if (durability === undefined) throw new Error(`${system.id} supports neither durable nor relaxed`)
-  return durability
-}
 
 /**
  * Checks that an acknowledged write can be read immediately. JetStream is the exception, because its reads
  * may be stale.
  */
-async function expectValue(system: System, reader: Reader, key: string, value: Uint8Array) {
-  if (system.id === 'jetstream') await expect.poll(() => reader.get(key)).toEqual(value)
+async function expectValue(kind: string, reader: Reader, key: string, value: Uint8Array) {
+  if (kind === 'jetstream') await expect.poll(() => reader.get(key)).toEqual(value)
   else expect(await reader.get(key)).toEqual(value)
 }
 
-/** Returns the first linearizable read variant, or the first variant if none is linearizable. */
-function strongest({ variants }: RunningSystem) {
-  const variant = variants.find(({ level }) => level === 'linearizable') ?? variants[0]
-  if (variant === undefined) throw new Error('no variant')
-  return variant
-}
+test('every peer is a contender, and says why it cannot be measured at a point', () => {
+  expect(Object.keys(PEERS)).toEqual(CONTENDERS.filter(({ kind }) => kind === 'peer').map(({ name }) => name))
+  const network = networkOf({ replicas: 3, clients: 1, delayMs: 1, megabits: null, sites: [], links: [] })
+  for (const system of Object.values(PEERS)) {
+    expect(system.refusal({ ...PLAIN_POINT, network })).toMatch(/links/)
+    expect(system.refusal({ ...PLAIN_POINT, chains: 2 })).toMatch(/chains/)
+  }
+  const faults = [{ type: 'kill', replica: 2, atMs: 0 }] as const
+  expect(peerNamed('etcd').refusal({ ...PLAIN_POINT, faults })).toBe(null)
+  expect(peerNamed('redis').refusal({ ...PLAIN_POINT, faults })).toMatch(/only one server/)
+  expect(peerNamed('redis-waitaof').refusal({ ...PLAIN_POINT, faults })).toMatch(/Sentinel/)
+  expect(peerNamed('zookeeper').refusal({ ...PLAIN_POINT, durability: 'relaxed' })).toMatch(/periodically/)
+  expect(peerNamed('jetstream').refusal({ ...PLAIN_POINT, replicas: 7 })).toMatch(/at most 5/)
+})
+
+/** Debian 12 has no Redis with WAITAOF. Where one is installed, it is tested as well. */
+const withWaitAof = (await peerNamed('redis-waitaof').missing()) === null ? ['redis-waitaof'] : []
 
 describe('a peer is started, driven and stopped', () => {
-  test.each(PEERS)('$id', async (system) => {
+  test.each(['etcd', 'zookeeper-sync', 'jetstream', 'redis', ...withWaitAof])('%s', async (name) => {
+    const system = peerNamed(name)
     await mustBeThere(system)
     await withFolder(async (directory) => {
-      const durability = durabilityOf(system)
+      const durability = system.refusal(PLAIN_POINT) === null ? 'durable' : 'relaxed'
       const running = await system.start({ directory, durability, replicas: 3 })
-      const pids: number[] = []
+      const pids = running.servers.map(({ pid }) => pid)
       try {
-        const processes = await running.processes()
-        pids.push(...processes.map(({ pid }) => pid))
-        expect(processes).toHaveLength(running.record.replicas)
-        expect(processes.filter(({ part }) => part === 'leader' || part === 'master')).toHaveLength(1)
-        expect(running.record).toMatchObject({ id: system.id, kind: 'peer' })
-        expect(running.record.version).toMatch(/^[1-9]\d*\.\d+\.\d+$/)
-        for (const variant of running.variants) await readSomething(variant)
-        const { target: spec } = strongest(running)
+        const spec = await targetOf(running)
+        expect(pids).toHaveLength(running.record.replicas)
+        expect(await running.members()).toHaveLength(running.record.replicas)
+        expect(running.record.version).toMatch(/^[\w-]+ [1-9]\d*\.\d+\.\d+$/)
+        expect(running.record.reads).toMatch(/linearizable/)
+        expect(running.record.durability).toMatch(/synced/)
+        await readSomething(spec)
         const [target, reader] = [await openTarget(spec), await openReader(spec)]
         try {
-          await storesValues(system, target, reader)
-          await takesStrangeKeys(system, target, reader)
+          await storesValues(spec.kind, target, reader)
+          await takesStrangeKeys(spec.kind, target, reader)
           await takesMany(target)
-          await answersScans(system, target)
+          await answersScans(spec.kind, target)
         } finally {
           await reader.close()
           await target.close()
@@ -75,8 +81,12 @@ describe('a peer is started, driven and stopped', () => {
   })
 })
 
-async function readSomething(variant: RunningSystem['variants'][number]) {
-  const target = await openTarget(variant.target)
+/** Reads an absent key in each way in which the store reads. */
+async function readSomething(spec: TargetSpec) {
+  if (spec.kind === 'etcd' && spec.reads === 'linearizable')
+    await readSomething({ ...spec, reads: 'serializable' })
+  if (spec.kind === 'zookeeper' && spec.reads === 'sync') await readSomething({ ...spec, reads: 'stale' })
+  const target = await openTarget(spec)
   try {
     expect(await submitOne(target, { type: 'read', key: 'absent' })).toBe(null)
   } finally {
@@ -84,24 +94,24 @@ async function readSomething(variant: RunningSystem['variants'][number]) {
   }
 }
 
-async function storesValues(system: System, target: Target, reader: Reader) {
+async function storesValues(kind: string, target: Target, reader: Reader) {
   const large = new Uint8Array(300_000).map((_, i) => i % 251)
   expect(await submitOne(target, { type: 'insert', key: 'a', value: bytes('one') })).toBe(null)
-  await expectValue(system, reader, 'a', bytes('one'))
+  await expectValue(kind, reader, 'a', bytes('one'))
   expect(await submitOne(target, { type: 'update', key: 'a', value: bytes('two') })).toBe(null)
-  await expectValue(system, reader, 'a', bytes('two'))
+  await expectValue(kind, reader, 'a', bytes('two'))
   expect(await submitOne(target, { type: 'insert', key: 'a', value: bytes('again') })).toBe(null)
-  await expectValue(system, reader, 'a', bytes('again'))
+  await expectValue(kind, reader, 'a', bytes('again'))
   // The value is larger than the initial window size and frame size of every protocol.
   expect(await submitOne(target, { type: 'update', key: 'a', value: large })).toBe(null)
-  await expectValue(system, reader, 'a', large)
+  await expectValue(kind, reader, 'a', large)
 }
 
-async function takesStrangeKeys(system: System, target: Target, reader: Reader) {
+async function takesStrangeKeys(kind: string, target: Target, reader: Reader) {
   const keys = ['.', '..', 'a/b', 'a.b', 'a b', '*', '>', '%25', '=25', '\xe9\xff', '\r\n', '\x01']
   const operations = keys.map((key): WireOperation => ({ type: 'insert', key, value: bytes(`of ${key}`) }))
   expect(await submitAll(target, operations)).toEqual(keys.map(() => null))
-  for (const key of keys) await expectValue(system, reader, key, bytes(`of ${key}`))
+  for (const key of keys) await expectValue(kind, reader, key, bytes(`of ${key}`))
 }
 
 /** Submits more concurrent operations than any connection pool has connections. */
@@ -113,8 +123,7 @@ async function takesMany(target: Target) {
   expect((await submitAll(target, reads)).filter((error) => error !== null)).toEqual([])
 }
 
-async function answersScans(system: System, target: Target) {
+async function answersScans(kind: string, target: Target) {
   const answer = await submitOne(target, { type: 'scan', key: 'key0000', limit: 10 })
-  const name = system.id === 'redis-wait' ? 'redis' : system.id
-  expect(answer).toBe(system.id === 'etcd' ? null : `scan: ${name} has no range reads`)
+  expect(answer).toBe(kind === 'etcd' ? null : `scan: ${kind} has no range reads`)
 }

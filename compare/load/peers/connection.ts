@@ -6,6 +6,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { addressIn } from '../../../protocol/address.ts'
+import { socketPath } from '../../links/via.ts'
 import type { Done, WireOperation } from '../target.ts'
 import { ByteQueue } from './byte-queue.ts'
 
@@ -36,6 +37,8 @@ export interface Driver {
    * instead.
    */
   cancel?(call: number): void
+  /** Called before the requests of one event-loop iteration are sent. */
+  onFlush?(): void
   /** Called once a second, to keep the connection alive. */
   onTick?(): void
 }
@@ -72,6 +75,7 @@ export class Connection implements Wire {
   /** Why the connection was last lost, or null if it never was. */
   lastError: string | null = null
   readonly #driverOf: (wire: Wire) => Driver
+  readonly #via: string | undefined
   readonly #patienceTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
   readonly #waiting = new Map<number, Waiting>()
@@ -87,13 +91,17 @@ export class Connection implements Wire {
   #connectedTick = 0
   #flushIsDue = false
 
-  /** @param endpoint - the server's address, as `host:port`. */
+  /**
+   * @param endpoint - the server's address, as `host:port`.
+   * @param options.via - the way through the relay of delayed links. Default: none.
+   */
   constructor(
     endpoint: string,
-    { retries }: { readonly retries: boolean },
+    { retries, via }: { readonly retries: boolean; readonly via?: string | undefined },
     driverOf: (wire: Wire) => Driver,
   ) {
     this.endpoint = endpoint
+    this.#via = via
     this.#patienceTicks = retries ? PATIENCE.impatient : PATIENCE.patient
     this.#driverOf = driverOf
     this.#connect()
@@ -105,6 +113,11 @@ export class Connection implements Wire {
 
   get pending(): number {
     return this.#waiting.size
+  }
+
+  /** Whether something will be sent at the end of this event-loop iteration. */
+  get isCollecting(): boolean {
+    return this.out.length > 0
   }
 
   /** Submits an operation. Call it only while the connection is open. */
@@ -150,6 +163,7 @@ export class Connection implements Wire {
     this.#flushIsDue = true
     setImmediate(() => {
       this.#flushIsDue = false
+      this.#driver?.onFlush?.()
       if (this.out.length > 0) this.#socket?.write(this.out.take())
     })
   }
@@ -158,7 +172,10 @@ export class Connection implements Wire {
     if (this.#isClosed) return
     const address = addressIn(this.endpoint)
     if (address === null) throw new RangeError(`${this.endpoint} is no host:port`)
-    const socket = connect({ ...address, noDelay: true })
+    const socket =
+      this.#via === undefined
+        ? connect({ ...address, noDelay: true })
+        : connect(socketPath(this.#via, address.port))
     const driver = this.#driverOf(this)
     this.#socket = socket
     this.#driver = driver

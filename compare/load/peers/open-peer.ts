@@ -14,9 +14,7 @@ import { ZooKeeperDriver } from './zookeeper-driver.ts'
  */
 const REFUSAL_MS = 10
 const POLL_MS = 5
-/**
- * Number of connections for writes with Redis's WAIT, which blocks a connection until the replicas confirm.
- */
+/** Number of connections for writes with Redis's WAITAOF, which blocks its connection. */
 const WRITERS_WITH_WAIT = 64
 
 /** Returns the connection for the next operation, or undefined if none is available. */
@@ -30,9 +28,10 @@ interface Connections {
 
 /** @throws if a connection fails before it first becomes ready. All connections are then closed. */
 export async function openPeer(spec: PeerSpec, options: { readonly retries: boolean }): Promise<Target> {
+  const via = spec.kind === 'redis' ? spec.via : undefined
   const { all, reader, writer } = connectionsTo(
     spec,
-    (endpoint, driverOf) => new Connection(endpoint, options, driverOf),
+    (endpoint, driverOf) => new Connection(endpoint, { ...options, via }, driverOf),
   )
   const close = async () => {
     for (const connection of all) connection.close()
@@ -89,8 +88,8 @@ function connectionsTo(
       const all = [...(readers ?? []), ...(writers ?? [])]
       return { all, reader: roundRobin(readers ?? []), writer: roundRobin(writers ?? []) }
     }
-    // Without WAIT, all operations are pipelined on one connection. WAIT blocks its connection until the
-    // replicas have confirmed, so then each write gets its own connection, as with `redis-benchmark -c 64`.
+    // Without WAITAOF, all writes are pipelined on one connection. WAITAOF blocks its connection until the
+    // replicas have synced, so then the writes of each event-loop iteration take an idle connection.
     case 'redis': {
       const { endpoint, replicas = [], wait } = spec
       const first = dial(endpoint, (wire) => new RedisDriver(wire, 0))
@@ -100,7 +99,12 @@ function connectionsTo(
       const driverOf = (wire: Wire) => new RedisDriver(wire, wait)
       const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, driverOf))
       const next = roundRobin(writers)
-      const writer = () => writers.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
+      let last: Connection | undefined
+      const writer = () => {
+        if (!(last?.isOpen && last.isCollecting))
+          last = writers.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
+        return last
+      }
       return { all: [...readers, ...writers], reader: roundRobin(readers), writer }
     }
   }

@@ -6,27 +6,28 @@ import { type Driver, ProtocolError, type Wire } from './connection.ts'
 
 const CR = 13
 const LF = 10
-/** Timeout of the WAIT command. After it, Redis reports how many replicas have confirmed so far. */
+/** Timeout of WAIT and WAITAOF. After it, Redis reports how many replicas have confirmed so far. */
 const WAIT_TIMEOUT_MS = 5000
 
 export class RedisDriver implements Driver {
   readonly #wire: Wire
   readonly #greeting: string
   readonly #replicas: number
-  readonly #afterWrite: string
+  /** How many writes each WAITAOF that is under way confirms, the oldest first. */
+  readonly #batches: number[] = []
+  /** The writes that no WAITAOF follows yet. */
+  #unconfirmed = 0
   #isGreeted = false
 
   /**
-   * @param replicas - how many replicas must confirm each write (WAIT). If above 0, the connection takes only
-   * writes.
+   * @param replicas - how many replicas must have synced each write (WAITAOF). If above 0, the connection
+   * takes only writes.
    * @param greeting - the first command. A replica of a cluster answers reads only after READONLY.
    */
   constructor(wire: Wire, replicas: number, greeting: 'PING' | 'READONLY' = 'PING') {
     this.#wire = wire
     this.#greeting = greeting
     this.#replicas = replicas
-    const wait = command('WAIT', String(replicas), String(WAIT_TIMEOUT_MS))
-    this.#afterWrite = replicas === 0 ? '\r\n' : `\r\n${wait}`
   }
 
   begin(): void {
@@ -39,7 +40,21 @@ export class RedisDriver implements Driver {
     if (!('value' in operation)) return out.text(`*2\r\n$3\r\nGET\r\n$${key.length}\r\n${key}\r\n`)
     out.text(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${operation.value.length}\r\n`)
     out.put(operation.value)
-    out.text(this.#afterWrite)
+    out.text('\r\n')
+    if (this.#replicas > 0) this.#unconfirmed++
+  }
+
+  /**
+   * One WAITAOF confirms all earlier writes of its connection. Directly behind them it takes up to a second,
+   * until the replicas' next report (findings/redis-waitaof-second.sh). So WAIT comes first: when it has
+   * returned, the replicas have synced, and WAITAOF asks them again.
+   */
+  onFlush(): void {
+    if (this.#unconfirmed === 0) return
+    const limits = [String(this.#replicas), String(WAIT_TIMEOUT_MS)]
+    this.#wire.out.text(command('WAIT', ...limits) + command('WAITAOF', '1', ...limits))
+    this.#batches.push(this.#unconfirmed)
+    this.#unconfirmed = 0
   }
 
   take(bytes: Buffer, at: number): number {
@@ -53,16 +68,15 @@ export class RedisDriver implements Driver {
         this.#onSimple()
         return next
       case '-':
-        // Reconnect if the greeting failed, or if this connection sends WAIT after each SET. In that case,
+        // Reconnect if the greeting failed, or if this connection sends WAITAOF after its SETs. In that case,
         // later replies could no longer be matched to their commands.
         if (!this.#isGreeted || this.#replicas > 0) throw new ProtocolError(line)
         this.#wire.answerOldest(line)
         return next
-      case ':': {
-        const isConfirmed = Number(line) >= this.#replicas
-        this.#wire.answerOldest(isConfirmed ? null : `WAIT: ${line} of ${this.#replicas} replicas confirmed`)
+      case ':': // the reply to WAIT decides nothing
         return next
-      }
+      case '*':
+        return this.#takeSynced(bytes, next)
       case '$': {
         const end = line === '-1' ? next : next + Number(line) + 2
         if (end > bytes.length) return -1
@@ -77,7 +91,24 @@ export class RedisDriver implements Driver {
   }
 
   /**
-   * Handles the reply to the greeting or to SET. If WAIT follows the SET, the reply to WAIT decides the
+   * Parses the two numbers with which WAITAOF answers: whether the master has synced, and how many replicas.
+   */
+  #takeSynced(bytes: Buffer, at: number): number {
+    const firstEnd = bytes.indexOf(LF, at) + 1
+    const end = firstEnd === 0 ? 0 : bytes.indexOf(LF, firstEnd) + 1
+    if (end === 0) return -1
+    const master = Number(bytes.toString('latin1', at + 1, firstEnd))
+    const replicas = Number(bytes.toString('latin1', firstEnd + 1, end))
+    const isSynced = master === 1 && replicas >= this.#replicas
+    const error = isSynced
+      ? null
+      : `WAITAOF: ${master + replicas} of ${1 + this.#replicas} servers have synced`
+    for (let left = this.#batches.shift() ?? 0; left > 0; left--) this.#wire.answerOldest(error)
+    return end
+  }
+
+  /**
+   * Handles the reply to the greeting or to SET. If WAITAOF follows the SET, its reply decides the
    * result.
    */
   #onSimple(): void {

@@ -8,15 +8,15 @@
 import { parseArgs } from 'node:util'
 import { mdTable } from '../../../compare/report/markdown-table.ts'
 import { spreadOf, spreadText } from '../../../compare/statistics.ts'
-import { etcd } from '../../../compare/systems/etcd.ts'
-import { zookeeper } from '../../../compare/systems/zookeeper.ts'
+import { etcdSystem } from '../../../compare/systems/etcd.ts'
+import { zookeeperSystem } from '../../../compare/systems/zookeeper.ts'
 import { type Figures, measure } from './measure.ts'
 import { buildIn, type Failure, peer, type Store } from './stores.ts'
 
 /** A JVM that has just started writes so slowly that it would look like a failure. */
 const PEERS = [
-  { system: etcd, warmUpMs: 2500 },
-  { system: zookeeper, warmUpMs: 8000 },
+  { title: 'etcd', system: etcdSystem('linearizable'), warmUpMs: 2500 },
+  { title: 'ZooKeeper', system: zookeeperSystem('sync'), warmUpMs: 8000 },
 ]
 
 const FAILURES: readonly Failure[] = [false, true].flatMap((hasCache) =>
@@ -31,11 +31,11 @@ const nameOf = ({ how, position, hasCache }: Failure) =>
 const msText = (ms: number) => (Number.isFinite(ms) ? Math.round(ms).toLocaleString('en') : 'never')
 
 async function storeOf(name: string): Promise<Store> {
-  const found = PEERS.find(({ system }) => system.id === name)
+  const found = PEERS.find(({ title }) => title.toLowerCase() === name)
   if (found === undefined) return buildIn(name)
   const missing = await found.system.missing()
   if (missing !== null) throw new Error(missing)
-  return peer(found.system, found.warmUpMs)
+  return peer(found)
 }
 
 const { values, positionals } = parseArgs({

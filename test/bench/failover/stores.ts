@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { openTarget } from '../../../compare/load/open-target.ts'
 import type { WireOperation } from '../../../compare/load/target.ts'
-import type { System } from '../../../compare/system.ts'
+import type { System } from '../../../compare/systems/system.ts'
 
 export interface Failure {
   /** A killed process closes its connections. A frozen one stays silent, like a machine that has vanished. */
@@ -81,17 +81,25 @@ export function buildIn(folder: string): Store {
 }
 
 /** Three members of a quorum store. Its leader stands for the head, and a follower for the middle. */
-export function peer(system: System, warmUpMs: number): Store {
+export function peer({
+  title,
+  system,
+  warmUpMs,
+}: {
+  title: string
+  system: System
+  warmUpMs: number
+}): Store {
   return {
-    title: system.title,
+    title,
     warmUpMs,
     has: ({ how, position, hasCache }) =>
       how !== "killed with the coordinators' leader" && position !== 'tail' && !hasCache,
     async start(directory, { how, position }) {
       const running = await system.start({ directory, durability: 'durable', replicas: 3 })
-      const variant = running.variants.find(({ level }) => level === 'linearizable')
-      if (variant === undefined) throw new Error(`${system.title} has no linearizable reads`)
-      const target = await openTarget(variant.target, { retries: true })
+      const members = await running.members()
+      const spec = running.target({ name: 'client1', members, near: members })
+      const target = await openTarget(spec, { retries: true })
       const submit = (operation: WireOperation) =>
         new Promise<void>((done, fail) =>
           target.submit(operation, (error) => (error === null ? done() : fail(new Error(error)))),
@@ -103,9 +111,9 @@ export function peer(system: System, warmUpMs: number): Store {
         create: (key) => submit({ type: 'insert', key, value: VALUE }),
         write: (key) => submit({ type: 'update', key, value: VALUE }),
         async victims() {
-          const wanted = position === 'head' ? 'leader' : 'follower'
-          const found = (await running.processes()).find(({ part }) => part === wanted)
-          if (found === undefined) throw new Error(`${system.title} has no ${wanted}`)
+          const wanted = (await running.members())[position === 'head' ? 0 : 1]
+          const found = running.servers.find(({ name }) => name === wanted)
+          if (found === undefined) throw new Error(`${title} has no such member`)
           return [found.pid]
         },
         async stop() {

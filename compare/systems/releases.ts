@@ -1,0 +1,27 @@
+/** The years in which versions of other projects' stores were released. Servers do not report them. */
+import type { SystemRecord } from '../results.ts'
+import { type Version, versionText } from './installed.ts'
+
+const YEARS: Readonly<Record<string, number>> = {
+  'etcd 3.4.23': 2022,
+  'etcd 3.5.16': 2024,
+  'etcd 3.5.30': 2026,
+  'nats-server 2.9.10': 2022,
+  'nats-server 2.10.27': 2025,
+  'nats-server 2.15.1': 2026,
+  'Redis 7.0.15': 2024,
+  'Redis 8.0.0': 2025,
+  'Redis 8.6.2': 2026,
+  'Redis 8.8.0': 2026,
+  'Valkey 9.1.0': 2026,
+  'ZooKeeper 3.8.0': 2022,
+  'ZooKeeper 3.9.3': 2024,
+  'ZooKeeper 3.9.6': 2026,
+}
+
+/** Returns the fields of a `SystemRecord` that name a release. The year is left out if it is not known. */
+export function releaseOf(product: string, version: Version | null): Pick<SystemRecord, 'version' | 'year'> {
+  const name = `${product} ${versionText(version)}`
+  const year = YEARS[name]
+  return { version: name, ...(year !== undefined && { year }) }
+}
