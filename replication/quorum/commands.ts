@@ -63,7 +63,7 @@ export function encodeCommand(command: QuorumCommand): Uint8Array {
   switch (command.type) {
     case 'write': {
       const { identity } = command
-      if (kind !== KIND.write) to.text(command.owner)
+      if (kind !== KIND.write) to.name(command.owner)
       to.millis(command.wallMs)
       to.count(identity?.session ?? NO_SESSION)
       if (identity !== null) {
@@ -104,8 +104,9 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
     case KIND.write:
     case KIND.usersWrite:
     case KIND.orderedWrite: {
-      const owner = kind === KIND.write ? OPERATORS : reader.text()
-      const [wallMs, identity] = [reader.millis(), readIdentity(reader, kind === KIND.orderedWrite)]
+      const owner = kind === KIND.write ? OPERATORS : reader.name()
+      const wallMs = reader.millis()
+      const identity = readIdentity(reader, kind === KIND.orderedWrite)
       return { type: 'write', wallMs, owner, identity, command: readWriteCommand(reader) }
     }
     case KIND.expire:
@@ -124,10 +125,10 @@ export function decodeCommand(bytes: Uint8Array): QuorumCommand {
 function readIdentity(reader: FieldReader, isOrdered: boolean): RequestIdentity | null {
   const session = reader.count()
   if (session === NO_SESSION) return null
-  return {
+  const identity = {
     session: asSessionId(session),
     requestNumber: asRequestNumber(reader.count()),
     answeredBelow: asRequestNumber(reader.count()),
-    ...(isOrdered && { after: reader.list((each) => asRequestNumber(each.count())) }),
   }
+  return isOrdered ? { after: reader.list((each) => asRequestNumber(each.count())), ...identity } : identity
 }

@@ -10,7 +10,7 @@ import { CHAIN_LIMITS, type ChainLimits, checkLimits } from '../../chain/limits.
 import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { RaftHost, type RaftUser } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
-import type { RejectReason, Rng } from '../../coordinator/raft/events.ts'
+import type { Proposal, RejectReason, Rng } from '../../coordinator/raft/events.ts'
 import { asMemberId, asProposalId, type MemberId, type ProposalId } from '../../coordinator/raft/ids.ts'
 import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../coordinator/raft/messages.ts'
 import { answerUnderLease } from '../../coordinator/raft/read-index.ts'
@@ -53,6 +53,16 @@ interface QuorumOptions extends HostOptions {
   readonly rng: Rng
 }
 
+/** A command that this leader has proposed, or will propose at the end of this iteration. */
+interface OwnProposal extends Proposal {
+  /** The command before it was encoded, so that the leader need not decode it. */
+  readonly decoded: QuorumCommand
+  /** The request to answer. It is null for the leader's cleanup commands, such as the expiry of keys. */
+  readonly asker: RequestId | null
+  /** The term of its entry, or 0 until it has one. */
+  term: number
+}
+
 type WriteEvent = Extract<HostEvent, { type: 'write' }>
 
 export class QuorumHost extends BaseHost<QuorumMessage> {
@@ -79,15 +89,11 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   /** When this member last had a read that needs the leader, and when it last had a command to propose. */
   #readAtMs = Number.NEGATIVE_INFINITY
   #proposedAtMs = Number.NEGATIVE_INFINITY
-  #proposals: { readonly id: ProposalId; readonly command: Uint8Array }[] = []
+  /** The proposals of this iteration. Their ids are their positions here. */
+  #proposals: OwnProposal[] = []
   #proposalCount = 0
-  /**
-   * For each command that was proposed to Raft, the client request to answer. It is null for the leader's own
-   * cleanup commands, such as the deletion of expired keys.
-   */
-  readonly #askers = new ShortLivedMap<ProposalId, RequestId | null>()
-  /** The request that waits for each entry of this leader, by index. */
-  readonly #waiters = new ShortLivedMap<number, RequestId>()
+  /** The proposals that are in the log and not applied yet, by index. */
+  readonly #waiters = new ShortLivedMap<number, OwnProposal>()
   #writes = 0
 
   constructor(options: QuorumOptions) {
@@ -345,10 +351,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #onFlush(): void {
-    const commands = this.#proposals
-    this.#proposals = []
     this.#stepped((host) => {
-      host.propose(commands)
+      host.propose(this.#proposals)
+      this.#proposals = []
       this.#reads.ask((id) => host.askRead(id))
       host.endIteration()
     })
@@ -369,7 +374,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #onStorageFailed(reason: string): void {
     this.#failed = true
     this.#abandonWrites(`has left the quorum: ${reason}`)
-    for (const { id } of this.#proposals.splice(0)) this.#reject(id, this.#notServing())
+    for (const { id } of this.#proposals) this.#reject(id, this.#notServing())
+    this.#proposals = []
     this.#reads.failAll(this.#notServing())
   }
 
@@ -387,16 +393,15 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#propose({ type: 'write', wallMs: this.wallMs, owner, identity, command }, request)
   }
 
-  #propose(command: QuorumCommand, asker: RequestId | null): void {
-    const id = asProposalId(++this.#proposalCount)
-    this.#askers.set(id, asker)
+  #propose(decoded: QuorumCommand, asker: RequestId | null): void {
+    const id = asProposalId(this.#proposals.length)
+    this.#proposalCount++
     this.#proposedAtMs = this.#nowMs
-    this.#proposals.push({ id, command: encodeCommand(command) })
+    this.#proposals.push({ id, command: encodeCommand(decoded), decoded, asker, term: 0 })
   }
 
   #reject(id: ProposalId, answer: Failure): void {
-    const asker = this.#askers.get(id) ?? null
-    this.#askers.delete(id)
+    const asker = this.#proposals[id]?.asker ?? null
     if (asker === null) this.#housekeeping.done()
     else this.reply(asker, answer)
   }
@@ -436,16 +441,24 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const waiters = [...this.#waiters.values()]
     this.#waiters.clear()
     const message = `${this.#self} ${reason}; the write may have happened`
-    for (const request of waiters) this.reply(request, failure('CONNECTION_LOST', message))
+    for (const { asker } of waiters)
+      if (asker !== null) this.reply(asker, failure('CONNECTION_LOST', message))
   }
 
   #onCommit(entries: readonly LogEntry[]): void {
     for (const { term, index, command } of entries) {
       const at = { epoch: asEpoch(term), seq: asSeq(index) }
-      const decoded = command === null ? null : decodeCommand(command)
+      const decoded = this.#waiterAt(at)?.decoded ?? (command === null ? null : decodeCommand(command))
       const mayBeLong = decoded?.type === 'write' && decoded.command.type === 'call'
-      this.committed.run(() => this.#apply(at, decoded), { mayBeLong })
+      if (this.committed.count === 0 && !mayBeLong) this.#apply(at, decoded)
+      else this.committed.run(() => this.#apply(at, decoded), { mayBeLong })
     }
+  }
+
+  /** Returns the proposal that became this entry, unless the entry is another leader's. */
+  #waiterAt({ epoch, seq }: Position): OwnProposal | null {
+    const waiter = this.#waiters.get(seq)
+    return waiter?.term === epoch ? waiter : null
   }
 
   #apply(at: Position, command: QuorumCommand | null): void {
@@ -455,14 +468,12 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.store.apply(entry)
     if (command !== null && command.type !== 'write') this.#housekeeping.done()
     if (entry.sessions?.opens) this.#housekeeping.heard(at.seq as number as SessionId, this.#nowMs)
-    const waiter = this.#waiters.get(at.seq)
-    if (waiter === undefined) return
-    // The request that waits at this log index is certainly the one that proposed this entry. Another
-    // leader's entry could have the same index, but all waiting requests are failed when this member stops
-    // being the leader.
+    const waiter = this.#waiterAt(at)
+    if (waiter === null) return
     this.#waiters.delete(at.seq)
+    if (waiter.asker === null) return
     this.#writes++
-    if (answer !== null) this.reply(waiter, answer)
+    if (answer !== null) this.reply(waiter.asker, answer)
   }
 
   // Effects that the Raft core requests.
@@ -470,10 +481,11 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #user: RaftUser = {
     send: (to, message) => this.#send(to, message),
     commit: (entries) => this.#onCommit(entries),
-    proposed: (id, { index }) => {
-      const asker = this.#askers.get(id) ?? null
-      this.#askers.delete(id)
-      if (asker !== null) this.#waiters.set(index, asker)
+    proposed: (id, { index, term }) => {
+      const proposal = this.#proposals[id]
+      if (proposal === undefined) return
+      proposal.term = term
+      this.#waiters.set(index, proposal)
     },
     rejected: (id, reason) => this.#onRejected(id, reason),
     readReady: (id) => this.committed.run(() => this.#reads.onReady(id), { mayBeLong: false }),

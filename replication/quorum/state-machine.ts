@@ -6,19 +6,25 @@
 import { Budget } from '../../chain/background/budget.ts'
 import { deadKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'
 import { type TrimView, trimStep } from '../../chain/collections/trims.ts'
-import { evaluate } from '../../chain/commands/evaluate.ts'
+import { type EvaluationContext, evaluate } from '../../chain/commands/evaluate.ts'
 import { failure } from '../../chain/commands/refusals.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
-import type { ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
+import type { ProgramOutcome, ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
 import { openingOf, originOf } from '../../chain/sessions/exactly-once.ts'
 import { shareOf } from '../../chain/sessions/quotas.ts'
 import { refuseUnlessLogged } from '../../chain/sessions/write-order.ts'
-import type { CleanStore } from '../../chain/store/clean-store.ts'
+import type { CleanStore, StoredItem } from '../../chain/store/clean-store.ts'
 import type { RequestIdentity } from '../../protocol/client-messages.ts'
-import { TRIMS } from '../../protocol/collections.ts'
-import { type Failure, isExpired, type WriteResult } from '../../protocol/commands.ts'
+import { isReserved, TRIMS } from '../../protocol/collections.ts'
+import {
+  type Call,
+  type Failure,
+  isExpired,
+  type Versioned,
+  type WriteResult,
+} from '../../protocol/commands.ts'
 import type { Entry, Write } from '../../protocol/entry.ts'
-import { asMillis, type Key, type Position } from '../../protocol/ids.ts'
+import { asMillis, type Key, type Millis, type Position, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -84,9 +90,13 @@ const emptyEntry = ({ epoch, seq }: Position): Entry => ({
 })
 
 function withTombstones(store: CleanStore, writes: readonly Write[]): readonly Write[] {
+  // Without parts in the store, no write can end a collection that has some. That saves a read of each key.
+  if (!store.hasParts && !writes.some(isInternal)) return writes
   const tombstones = tombstonesFor(writes, (key) => store.get(key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
+
+const isInternal = ({ key }: Write): boolean => isReserved(key)
 
 const tombstone = (key: Key): Write => ({ key, value: null, expiresAtWallMs: asMillis(0) })
 
@@ -105,41 +115,64 @@ function appliedWrite(
   store: CleanStore,
   at: Position,
   { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
-  { limits, programRunner }: Rules,
+  rules: Rules,
 ): Applied {
+  const { limits } = rules
   const opens = command.type === 'open-session'
   const refusal = opens ? refuseSession(store, owner, limits) : null
   const known = refusal ?? (identity === null ? null : answerWithout(store, identity, owner, limits))
   if (known !== null) return { entry: emptyEntry(at), answer: known }
-  const expired = new Set<Key>()
-  const state: ProgramState = {
-    isRepeated: true,
-    newest: (key) => {
-      const newest = store.get(key)
-      if (!isExpired(newest, wallMs)) return newest
-      expired.add(key)
-      return null
-    },
-    newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
-    seq: at.seq,
-    wallMs,
-  }
-  const { writes, result } = evaluate(command, {
-    limits,
-    keepsResult: identity !== null,
-    call: (call) => programRunner(call, state),
-    ...state,
-  })
-  for (const { key } of writes) expired.delete(key)
+  const context = new CommittedContext(store, rules, { seq: at.seq, wallMs, keepsResult: identity !== null })
+  const { writes, result } = evaluate(command, context)
+  const { expired } = context
+  if (expired !== null) for (const { key } of writes) expired.delete(key)
   const entry: Entry = {
     epoch: at.epoch,
     seq: at.seq,
     origin: identity === null ? null : originOf(identity, result),
     // A command that finds an expired key deletes it, so that no replica returns it later.
-    writes: withTombstones(store, expired.size === 0 ? writes : [...writes, ...[...expired].map(tombstone)]),
+    writes: withTombstones(store, expired === null ? writes : [...writes, ...[...expired].map(tombstone)]),
     sessions: opens ? openingOf(owner) : null,
   }
   return { entry, answer: result }
+}
+
+/** The state that every replica evaluates a committed command against. */
+class CommittedContext implements EvaluationContext, ProgramState {
+  readonly isRepeated = true
+  readonly seq: Seq
+  readonly wallMs: Millis
+  readonly keepsResult: boolean
+  readonly limits: ChainLimits
+  /** The keys that the command has found expired, or null if there are none. */
+  expired: Set<Key> | null = null
+  readonly #store: CleanStore
+  readonly #programRunner: ProgramRunner
+
+  constructor(store: CleanStore, rules: Rules, write: { seq: Seq; wallMs: Millis; keepsResult: boolean }) {
+    this.#store = store
+    this.#programRunner = rules.programRunner
+    this.limits = rules.limits
+    this.seq = write.seq
+    this.wallMs = write.wallMs
+    this.keepsResult = write.keepsResult
+  }
+
+  newest(key: Key): Versioned | null {
+    const newest = this.#store.get(key)
+    if (!isExpired(newest, this.wallMs)) return newest
+    this.expired ??= new Set()
+    this.expired.add(key)
+    return null
+  }
+
+  newestFrom(options: { prefix: Key; after: Key | null; limit: number }): readonly StoredItem[] {
+    return this.#store.scan({ bytesMax: this.limits.pageBytesMax, ...options })
+  }
+
+  call(call: Call): ProgramOutcome {
+    return this.#programRunner(call, this)
+  }
 }
 
 function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
