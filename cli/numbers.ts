@@ -16,6 +16,7 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   'silence-timeout': [300, 3_600_000],
   'delegation-time': [0, DELEGATION_MS_MAX],
   'group-commit-ms': [0, 50],
+  'store-delay-ms': [100, 600_000],
   'join-rate': [1, 100],
   cities: [1, Number.POSITIVE_INFINITY],
 }

@@ -38,6 +38,10 @@ export const serverCommand = command({
       CHAIN_LIMITS.batchIntervalMsMax,
       'Milliseconds for which the head of a chain that is busy with reads may collect writes; 0 sends each write at once. Only craq and chain collect writes. Give all servers the same',
     ),
+    'store-delay-ms': numberOr(
+      5000,
+      'Milliseconds after which changes are copied from memory to the store at the latest. They are in the log already, so a longer time loses nothing, but a restart takes longer',
+    ),
     'join-rate': numberOr(
       10,
       'Percent of its time that this server uses to copy data to a new member while clients ask it, too',
@@ -73,6 +77,7 @@ export const serverCommand = command({
         sessionTimeoutMs: args['session-timeout'] ?? null,
         delegationMs: args['delegation-time'],
         groupCommitMs: args['group-commit-ms'],
+        storeDelayMs: args['store-delay-ms'],
         coordinators: splitList(args.coordinator),
         clusterName: args.cluster,
         transport: args.transport,

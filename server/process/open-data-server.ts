@@ -34,6 +34,7 @@ interface OpenDataServerOptions extends DataServerOptions {
   readonly memory?: ClusterMemory
   /** Returns the free disk space. Default: asks the system about the disk of the data directory. */
   readonly disk?: () => DiskSpace
+  readonly store?: { readonly batchDelayMs: number }
   readonly clusterName: string
   readonly transport: string
   readonly listen: Address
@@ -103,7 +104,8 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
       return opened
     },
     storedChains: () => (existsSync(chainsPath) ? readdirSync(chainsPath).map(asChainId) : []),
-    openStore: (chain, events) => openLmdbStore({ path: join(chainsPath, chain), ...events }),
+    openStore: (chain, events) =>
+      openLmdbStore({ path: join(chainsPath, chain), ...options.store, ...events }),
     deleteStore: (chain) => rmSync(join(chainsPath, chain), { recursive: true, force: true }),
     disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
     probeDisk: (onEnded) => {

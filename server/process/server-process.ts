@@ -57,6 +57,10 @@ interface ServerProcessOptions {
   readonly delegationMs?: number
   /** The longest time for which a head collects writes; 0 for never. Default: that of the chain's limits. */
   readonly groupCommitMs?: number
+  /**
+   * The longest time for which a change waits in memory before it goes to the store. Default: the store's.
+   */
+  readonly storeDelayMs?: number
   readonly coordinators: readonly string[]
   readonly clusterName: string
   readonly transport: string
@@ -113,6 +117,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     clusterName: options.clusterName,
     clusterId: cluster.clusterId,
     fsync: FSYNC[durability],
+    ...(options.storeDelayMs !== undefined && { store: { batchDelayMs: options.storeDelayMs } }),
     protocol: options.protocolNamed(replication),
     limits: {
       ...(options.joinRate !== undefined && { copyShare: options.joinRate }),
