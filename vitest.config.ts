@@ -63,6 +63,7 @@ const LONGER = [
     'page/screens',
     'page-ui/ways-through',
     'compare/peers-failures',
+    'compare/measure-processes',
   ].map((name) => `test/${name}.test.ts`),
   ...[
     'apache-zookeeper',

@@ -105,6 +105,7 @@ export class SliceLoad {
     }
     // The first requests of a closed loop all start together, so the lead-in lasts until they have ended.
     this.#clock.after(leadInMs, () => {
+      if (this.#phase === 'drained') return
       this.#phase = 'first-answers'
       if (this.#firstInFlight === 0) this.#beginNow()
       else this.#clock.after(FIRST_ANSWERS_MS_MAX, () => this.#beginNow())
@@ -253,6 +254,7 @@ export class SliceLoad {
   }
 
   #begin(): void {
+    if (this.#phase === 'drained') return
     this.#phase = 'measuring'
     this.#options.onBegin?.()
     this.#clock.after(Math.max(0, this.#tally.endMs - this.#clock.now()), () => this.#end())

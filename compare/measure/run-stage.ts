@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import type { Contender } from '../experiment/contenders.ts'
 import type { Experiment, Point } from '../experiment/experiment.ts'
 import { clientName, isPlain } from '../experiment/network.ts'
+import { PARAMETERS } from '../experiment/parameters.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import { loadOf } from '../load/load-of-point.ts'
 import type { WorkloadSpec } from '../load/task.ts'
@@ -45,6 +46,8 @@ class StageRun {
   readonly #progress: Progress
   readonly #directory: string
   readonly #clusters: LiveSide[][] = []
+  /** The contenders whose failed requests have been reported. */
+  readonly #erring = new Set<Contender>()
 
   constructor(run: Run, stage: Stage, progress: Progress) {
     this.#run = run
@@ -180,11 +183,14 @@ class StageRun {
         const { contender, isControl } = side
         const doing = this.#doing(`point ${index + 1} of ${experiment.points.length}, ${contender.name}`)
         await this.#attempt(side, async () => {
-          const measured = await this.#progress.during(sliceStep(point), doing, () =>
+          const { firstError, ...measured } = await this.#progress.during(sliceStep(point), doing, () =>
             takeSlice(side, point, load),
           )
           this.#run.signal.throwIfAborted()
           recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measured })
+          if (measured.errors === 0 || point.faults.length > 0 || this.#erring.has(contender)) return
+          this.#erring.add(contender)
+          this.#report([side], 'had requests that failed', firstError)
         })
         // The repair of a damaged system would take CPU time from the other sides.
         if (point.faults.length > 0) await this.#stop(side)
@@ -210,7 +216,7 @@ class StageRun {
   #report(sides: readonly Side[], how: string, error: unknown): void {
     if (this.#run.signal.aborted) return
     const { start, points } = this.#stage
-    const when = `in start ${start + 1} with ${points[0]?.replicas} replicas`
+    const when = `in start ${start + 1} with ${PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`
     const why = error instanceof Error ? error.message : String(error)
     for (const { contender, isControl } of sides)
       this.#run.recorder.problem({

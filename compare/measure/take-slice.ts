@@ -13,7 +13,9 @@ export interface RunningSide {
   readonly generator: LoadGenerator
 }
 
-type Measured = Omit<Slice, 'contender' | 'isControl' | 'point' | 'start' | 'round'>
+type Measured = Omit<Slice, 'contender' | 'isControl' | 'point' | 'start' | 'round'> & {
+  readonly firstError: string | null
+}
 
 /**
  * Measures one slice. If the members or the leader have changed without a fault, the links were those of
@@ -79,6 +81,7 @@ async function runOnce(
   const cpuUs = deployment.cpuUs()?.map((us, i) => rounded((us - (cpuBefore?.[i] ?? 0)) / succeeded))
   return {
     ...figures,
+    firstError,
     cpuUs: cpuUs === undefined || cpuBefore === null || succeeded === 0 ? null : cpuUs,
     clientCpuShare: rounded(cpuShare),
     ...sharesOf(samples),

@@ -17,6 +17,11 @@ const ENTRY = 'cli/main.js'
 const READY_MS = 90_000
 /** Each look costs every server CPU time, which it needs for its start. */
 const LOOK_EVERY_MS = 200
+/**
+ * By default a store is written five seconds after a change. That would mostly fall into the slice of another
+ * system. A batch that is full is still written at once, and so during the system's own slice.
+ */
+const STORE_DELAY_MS = 60_000
 
 export const DURABILITY: Readonly<Record<SystemOptions['durability'], { store: Durability; says: string }>> =
   {
@@ -66,7 +71,7 @@ async function start({ replication, deployed }: Flavour, options: SystemOptions)
       protocol: replication,
       durability: durability.store,
       transport: broker?.url ?? 'tcp',
-      env: isBare ? { CATENARY_GROUP_COMMIT_MS: '0' } : {},
+      env: isBare ? { CATENARY_GROUP_COMMIT_MS: '0', CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}` } : {},
       logLevel: 'warn',
       ownZones: true,
       ...(deployed === 'redis' && { redis: 'cluster' }),
@@ -81,7 +86,13 @@ async function start({ replication, deployed }: Flavour, options: SystemOptions)
     const flags = [
       `--replication ${replication}`,
       `--durability ${durability.store}`,
-      ...(isBare ? ['--group-commit-ms 0', '--demote-slow off, unless a member is made slow'] : []),
+      ...(isBare
+        ? [
+            '--group-commit-ms 0',
+            `--store-delay-ms ${STORE_DELAY_MS}`,
+            '--demote-slow off, unless a member is made slow',
+          ]
+        : []),
       ...(deployed === 'nats' ? ['--transport nats://..., with one broker'] : []),
       'one coordinator',
     ]
