@@ -16,8 +16,11 @@ const PLAIN: Network = { links: [], bandwidths: {}, sites: {} }
 /** A system that has lost a member without a fault gets this long to become whole again. */
 const WHOLE_MS = 15_000
 const LOOK_EVERY_MS = 100
-/** A system has settled when its servers together use less than this share of a core. */
-const SETTLED_SHARE = 0.3
+/**
+ * A system has settled when its servers together use less than this share of a core, beside their heartbeats.
+ */
+const SETTLED_SHARE = 0.25
+const HEARTBEAT_SHARE = 0.04
 const SETTLE_STEP_MS = 20
 const SETTLE_MS_MAX = 500
 
@@ -107,11 +110,12 @@ export class Deployment {
   /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
   async settle(): Promise<void> {
     const total = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
+    const share = SETTLED_SHARE + HEARTBEAT_SHARE * this.#members.length
     let before = total()
     for (const endMs = before.atMs + SETTLE_MS_MAX; before.us !== undefined && before.atMs < endMs; ) {
       await sleep(SETTLE_STEP_MS)
       const after = total()
-      if ((after.us ?? 0) - before.us < SETTLED_SHARE * 1000 * (after.atMs - before.atMs)) return
+      if ((after.us ?? 0) - before.us < share * 1000 * (after.atMs - before.atMs)) return
       before = after
     }
   }

@@ -45,13 +45,14 @@ export function planOf(
 }
 
 /**
- * Groups the points that need the same cluster. The relay of shaped links costs time, so a case without such
- * links does not share a cluster that has one.
+ * Groups the points that need the same cluster. The relay of shaped links costs time, so a case that says
+ * nothing about links does not share a cluster that has one. A delay of 0 passes the relay as its larger
+ * neighbours do.
  */
 function groupsOf({ cases }: Experiment): Point[][] {
   return groupedBy(
-    cases.flatMap(({ points }) => {
-      const isRelayed = points.some(({ network }) => !isPlain(network))
+    cases.flatMap(({ points, settings }) => {
+      const isRelayed = settings.delay !== undefined || points.some(({ network }) => !isPlain(network))
       return points.map((point) => ({ point, isRelayed }))
     }),
     ({ point, isRelayed }) => `${point.replicas} ${point.chains} ${point.durability} ${isRelayed}`,

@@ -71,7 +71,11 @@ async function start({ replication, deployed }: Flavour, options: SystemOptions)
       protocol: replication,
       durability: durability.store,
       transport: broker?.url ?? 'tcp',
-      env: isBare ? { CATENARY_GROUP_COMMIT_MS: '0', CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}` } : {},
+      // Node.js would read these certificates at every start, and nothing here uses TLS.
+      env: {
+        NODE_EXTRA_CA_CERTS: '',
+        ...(isBare && { CATENARY_GROUP_COMMIT_MS: '0', CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}` }),
+      },
       logLevel: 'warn',
       ownZones: true,
       ...(deployed === 'redis' && { redis: 'cluster' }),

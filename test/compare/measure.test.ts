@@ -131,6 +131,7 @@ test('points share a start if they need the same cluster, and every second start
 test('a case without shaped links does not pass the relay', () => {
   const stages = plan({ cases: [{ name: 'near' }, { name: 'far', delay: [0, 40] }] })
   expect(stages.map(({ points }) => points)).toEqual([[0], [1, 2]])
+  expect(plan({ delay: [0, 40], replicas: [1, 3], vary: 'replicas' })).toHaveLength(2)
 })
 
 test('ways to read share a cluster, but a point with faults comes last, and damages only one side', () => {
