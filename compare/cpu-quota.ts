@@ -16,6 +16,8 @@ import { textOf } from './process-cpu.ts'
 const PERIOD_US = 20_000
 /** The smallest quota that the kernel accepts. */
 const QUOTA_US_MIN = 1000
+/** The longest wait for a process in a group to finish its exit. */
+const EXIT_MS = 5000
 
 /**
  * @param options - for tests: replacements for the kernel's lists of mounts and of control groups.
@@ -102,6 +104,11 @@ export class CpuQuota {
     writeFileSync(join(group, 'cgroup.procs'), String(pid))
   }
 
+  /** Lets a process that has been killed exit at full speed, so that its connections close in time. */
+  raise(name: string): void {
+    this.#write(join(this.#folder, name), 100)
+  }
+
   #write(group: string, percent: number): void {
     const quotaUs = Math.max(QUOTA_US_MIN, Math.round((percent / 100) * PERIOD_US))
     if (this.version === 2) {
@@ -120,10 +127,24 @@ export class CpuQuota {
       const group = join(this.#folder, name)
       const processes = textOf(join(group, 'cgroup.procs')).split('\n').filter(Boolean)
       for (const pid of processes) unless(() => writeFileSync(join(this.#parent, 'cgroup.procs'), pid), null)
-      unless(() => rmdirSync(group), null)
+      removeGroup(group)
     }
     unless(() => rmdirSync(this.#folder), null)
   }
+}
+
+/**
+ * A process that is exiting can no longer be moved, and keeps its group busy. The wait for it is synchronous,
+ * because groups are also removed while this program exits.
+ */
+function removeGroup(group: string): void {
+  for (const endMs = performance.now() + EXIT_MS; performance.now() < endMs; )
+    try {
+      return rmdirSync(group)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EBUSY') return
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+    }
 }
 
 /**

@@ -59,8 +59,9 @@ export interface Point {
   readonly loop: Loop
   readonly clients: number
   /**
-   * Where a client sends the requests that any replica can take: to all in turn (`spread`), to the one that
-   * answers fastest (`nearest`), or to its `own`, which is `n1` for `client1`, and so on.
+   * Where a client sends the requests that any replica can take: to all in turn (`spread`), to those with the
+   * lowest delay, or else to the fastest (`nearest`), or to its `own`, which is `n1` for `client1`, and so
+   * on.
    */
   readonly route: NonNullable<Settings['route']>
   readonly network: Network

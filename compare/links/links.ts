@@ -15,6 +15,13 @@ import { type Network, replicaName } from '../experiment/network.ts'
 import { builtFile } from '../systems/own-program.ts'
 import type { RelayRequest } from './relay-process.ts'
 
+/** The folders of the sockets that are still open. They are removed even if this process crashes. */
+const directories = new Set<string>()
+const remove = (directory: string) => rmSync(directory, { recursive: true, force: true })
+process.on('exit', () => {
+  for (const directory of directories) remove(directory)
+})
+
 /**
  * @example
  * const links = new Links()
@@ -30,6 +37,10 @@ export class Links {
   readonly #exited = new Promise<void>((resolve) => {
     this.#relay.once('exit', () => resolve()).on('error', () => resolve())
   })
+
+  constructor() {
+    directories.add(this.#directory)
+  }
 
   /** The id of the relay's process. If that process uses a whole core, it is the bottleneck. */
   get pid(): number {
@@ -88,7 +99,8 @@ export class Links {
   async close(): Promise<void> {
     this.#relay.kill('SIGKILL')
     await this.#exited
-    rmSync(this.#directory, { recursive: true, force: true })
+    directories.delete(this.#directory)
+    remove(this.#directory)
   }
 
   async #ask(request: RelayRequest): Promise<void> {

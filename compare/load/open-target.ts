@@ -16,10 +16,13 @@ export function openTarget(spec: TargetSpec, options = { retries: false }): Prom
   return openPeer(spec, options)
 }
 
+/** The native client stays this long with one replica, because that keeps its batches large. */
+const TURN_MS = 20
+
 function inTurn(clients: readonly Target[]): Target {
-  let next = 0
   return {
-    submit: (operation, done) => clients[next++ % clients.length]?.submit(operation, done),
+    submit: (operation, done) =>
+      clients[Math.floor(performance.now() / TURN_MS) % clients.length]?.submit(operation, done),
     close: async () => void (await Promise.all(clients.map((client) => client.close()))),
   }
 }

@@ -122,13 +122,15 @@ export class Deployment {
 
   /** @throws if the replica's process has exited. */
   inflict(fault: Fault): void {
-    const pid = this.system.servers.find(({ name }) => name === this.#members[fault.replica])?.pid ?? 0
+    const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
+    const { name = '', pid = 0 } = server ?? {}
     if (pid <= 0) throw new Error(`${replicaName(fault.replica)} has no process`)
     this.#slowed.get(pid)?.()
     this.#slowed.delete(pid)
     if (fault.type === 'slow') return void this.#slowed.set(pid, slowDown(pid, fault))
     this.cpuUs()
     process.kill(pid, 'SIGKILL')
+    this.#quota?.raise(name)
   }
 
   /**
