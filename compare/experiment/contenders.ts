@@ -83,6 +83,6 @@ export const CONTENDERS: readonly Contender[] = [
   peer('zookeeper-sync', 'ZooKeeper, sync and read', 'stale'),
   peer('jetstream', 'JetStream', 'stale'),
   peer('redis', 'Redis, one server', 'linearizable'),
-  // The master shows a write before the replicas have it.
-  peer('redis-waitaof', 'Redis, WAITAOF', 'stale'),
+  // All reads go to the master, and there is no failover.
+  peer('redis-waitaof', 'Redis, WAITAOF', 'linearizable'),
 ]

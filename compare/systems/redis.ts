@@ -105,7 +105,7 @@ export const redisWaitAof = peerSystem({
   describe: (options) => ({
     ...release(),
     reads:
-      'at the master, and not linearizable across a failover: a read can return a write that no replica has yet',
+      'linearizable, because only the master answers; a failover would end that, since a read can return a write that no replica has yet',
     durability: `synced on every replica before it counts (appendfsync always, WAITAOF 1 ${options.replicas - 1})`,
     flags: [...settings(options), 'no Sentinel and no cluster, so there is no failover'],
     client:
