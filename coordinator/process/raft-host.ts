@@ -35,6 +35,8 @@ export interface SnapshotStore {
     readonly offset: number
     readonly bytesMax: number
   }): SnapshotPart | null
+  /** Whether a chunk for this follower is worth reading now. If not, Raft asks again later. Default: true. */
+  isWantedBy?(follower: MemberId): boolean
   /** Stores a chunk of the leader's snapshot. Offset 0 begins a new snapshot. */
   stage(part: SnapshotPart): void
   /**
@@ -172,6 +174,7 @@ export class RaftHost implements RaftOutbox {
   endIteration(): void {
     for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
     for (const { to, part } of this.#snapshotReads.splice(0)) {
+      if (this.#snapshots.isWantedBy?.(to) === false) continue
       const read = this.#trying(() => this.#snapshots.read(part))
       if (read !== null) this.step({ type: 'snapshot-chunk-read', to, ...read })
     }

@@ -138,10 +138,14 @@ export class RaftLog {
    * lagging followers, as many as fit into the limits in `room`.
    */
   retainedFrom(index: LogIndex, room: { readonly entriesMax: number; readonly bytesMax: number }): LogIndex {
-    let upTo: number = index
-    const least = Math.max(this.#base.lastIndex, index - room.entriesMax)
-    while (upTo > least && this.bytesBetween(asLogIndex(upTo - 1), index) <= room.bytesMax) upTo -= 1
-    return asLogIndex(upTo)
+    let low = Math.max(this.#base.lastIndex, index - room.entriesMax)
+    let high: number = index
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2)
+      if (this.bytesBetween(asLogIndex(middle), index) <= room.bytesMax) high = middle
+      else low = middle + 1
+    }
+    return asLogIndex(high)
   }
 
   /** Replaces everything by a snapshot that came from the leader. */

@@ -18,7 +18,8 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   commandBytesMax: 16 * MiB,
   uncommittedEntriesMax: 65_536,
   uncommittedBytesMax: 256 * MiB,
-  retainedEntriesMax: 65_536,
+  // With small values, this lets the bytes decide, as they do in a chain.
+  retainedEntriesMax: 524_288,
   snapshotRetryTicks: 40,
   readTicksMax: 80,
 }
@@ -46,6 +47,9 @@ export const TIMING_LIMITS = {
   promiseMs: 250,
   promiseRoundTrips: 4,
 } as const
+
+/** A snapshot is made only for a follower that has sent something within this time. */
+export const FOLLOWER_ALIVE_MS = 1_000
 
 /** The longest promise not to vote. A member that starts keeps one of this length. */
 export const PROMISE_MS_MAX = 1_000

@@ -38,7 +38,7 @@ import { CommittedWork } from './committed-work.ts'
 import { epochOf, ledBy } from './group-config.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { LeaderLease, Loyalty } from './leader-lease.ts'
-import { PROMISE_MS_MAX, QUORUM_RAFT_LIMITS, TIMING_LIMITS } from './limits.ts'
+import { FOLLOWER_ALIVE_MS, PROMISE_MS_MAX, QUORUM_RAFT_LIMITS, TIMING_LIMITS } from './limits.ts'
 import { Pacemaker } from './pacemaker.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { QuorumReads } from './reads.ts'
@@ -78,6 +78,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #housekeeping = new Housekeeping()
   readonly #snapshots: StoreSnapshots
   readonly #loyalty = new Loyalty()
+  /** When each other member last sent a message. */
+  readonly #heardAt = new Map<MemberId, Millis>()
   #pacemaker: Pacemaker | null = null
   #recovered: Recovered | null = null
   #group: ChainConfig | null = null
@@ -104,7 +106,12 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.limits = checkLimits({ ...CHAIN_LIMITS, ...options.limits })
     this.programRunner = options.programRunner
     this.#reads = new QuorumReads({ quorumHost: this, limits: this.limits })
-    this.#snapshots = new StoreSnapshots(this.store, () => this.raft?.log.base.lastIndex ?? 0)
+    this.#snapshots = new StoreSnapshots(
+      this.store,
+      () => this.raft?.log.base.lastIndex ?? 0,
+      (follower) =>
+        this.#nowMs - (this.#heardAt.get(follower) ?? Number.NEGATIVE_INFINITY) < FOLLOWER_ALIVE_MS,
+    )
     this.#log = new QuorumLog({
       persist: (record) => this.persist(record),
       release: (position) => this.releaseRecords(position),
@@ -328,6 +335,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#stepped((host) => {
       const { raft } = host
       if (!raft.voters.includes(from) || this.#loyalty.forbids(message, nowMs)) return
+      this.#heardAt.set(from, nowMs)
       // The election timeout begins again at this message, so earlier ticks must not come after it.
       if (raft.role.type !== 'leader') this.#pacemaker?.catchUp(nowMs)
       if (message.type === 'read-index-request') {

@@ -6,6 +6,7 @@ import type { CleanStore } from '../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { SnapshotPart } from '../../coordinator/raft/events.ts'
+import type { MemberId } from '../../coordinator/raft/ids.ts'
 import { decodeChainBatch, encodeChainBatch } from '../../protocol/codec/chain-codec.ts'
 import { CodecError } from '../../protocol/codec/fields.ts'
 import { asChainId, asEpoch, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
@@ -99,6 +100,7 @@ export function replaceStore(store: CleanStore, bytes: Uint8Array, meta: Snapsho
 export class StoreSnapshots implements SnapshotStore {
   readonly #store: CleanStore
   readonly #logBegins: () => number
+  readonly isWantedBy: (follower: MemberId) => boolean
   /** The snapshot that followers are being sent. It is kept as long as a follower needs it. */
   #outgoing: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array } | null = null
   #incoming: Uint8Array[] = []
@@ -106,8 +108,14 @@ export class StoreSnapshots implements SnapshotStore {
   /**
    * @param logBegins - returns the index after which the leader's log begins. A snapshot older than that is
    * useless.
+   * @param isAlive - whether a follower answers. Making a snapshot stalls the leader, so a dead one gets none.
    */
-  constructor(store: CleanStore, logBegins: () => number) {
+  constructor(
+    store: CleanStore,
+    logBegins: () => number,
+    isAlive: (follower: MemberId) => boolean = () => true,
+  ) {
+    this.isWantedBy = isAlive
     this.#store = store
     this.#logBegins = logBegins
   }

@@ -122,6 +122,27 @@ describe('a member that lacks what is gone', () => {
     expect(await get(world, absent, 'after')).toBe('y')
   })
 
+  test('costs the leader no snapshot while it does not answer', async () => {
+    const world = new QuorumWorld()
+    const leader = await world.elected()
+    world.cutOnly(othersOf(world, leader)[0] ?? null)
+    await world.pass(1_000)
+    const { store, raft } = leader.host
+    const sessionsAfter = store.sessionsAfter.bind(store)
+    let snapshots = 0
+    store.sessionsAfter = (after, limit) => {
+      if (limit === 1) snapshots++ // a snapshot reads the sessions one by one
+      return sessionsAfter(after, limit)
+    }
+    // Fill the follower's pipeline, so that the log is cut off beyond what it was sent.
+    for (let i = 0; i < 12; i++) await put(world, leader, 'k', 'x'.repeat(1_000_000))
+    await world.pass(1_000)
+    await put(world, leader, 'k', 'last')
+    const progress = raft?.role.type === 'leader' ? [...raft.role.progress.values()] : []
+    expect(progress.map(({ mode }) => mode.type)).toContain('snapshot')
+    expect(snapshots).toBe(0)
+  })
+
   test('a torso of it is forgotten, but no promise', async () => {
     const { world, absent } = await leftBehind()
     await world.pass(600)
