@@ -29,6 +29,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       if (server !== undefined) this.send(server, message)
     },
     reply: (request, result) => this.reply(request, result),
+    queuedBytes: (to) => this.server.outgoing.carrier.waitingBytes?.(this.#members[to] ?? '') ?? 0,
   }
   readonly #writesBack: boolean
   readonly #limits: ChainLimits

@@ -15,6 +15,8 @@ type GroupOptions = Partial<Pick<AbdOptions, 'memberCount' | 'writesBack' | 'lim
 
 export class AbdGroup extends Stage<number, AbdMessage> {
   nowMs = 0
+  /** What every link claims to have in its queue. */
+  queuedBytes = 0
   readonly #options: Pick<AbdOptions, 'memberCount' | 'writesBack' | 'limits'>
   /** A store holds exactly what is synced, so it stands for the disk. */
   readonly #disks: MemoryStore[] = []
@@ -43,6 +45,7 @@ export class AbdGroup extends Stage<number, AbdMessage> {
     step(abd, event, {
       send: (to, message) => this.send(member, to, decodeAbdMessage(encodeAbdMessage(message))),
       reply: (request, result) => this.reply(request, result),
+      queuedBytes: () => this.queuedBytes,
     })
   }
 

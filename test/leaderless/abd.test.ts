@@ -80,6 +80,20 @@ describe('what an operation costs', () => {
     expect(reads.map(({ request }) => group.valueOf(request))).toEqual(keys.map((key) => key.repeat(10)))
   })
 
+  test('a member whose link is congested sends no value, and is asked again later', () => {
+    const group = new AbdGroup()
+    group.put(B, 'value')
+    group.finish(B, C)
+    group.queuedBytes = ABD_LIMITS.queuedBytesMax
+    const read = group.get(A)
+    group.deliver(A, B)
+    expect(group.wire.filter(({ from }) => from === B)).toEqual([])
+    group.queuedBytes = 0
+    group.ask(A, B) // the answer to a probe shows that the query was ignored
+    group.finish(A, B)
+    expect(group.valueOf(read)).toBe('value')
+  })
+
   test('a group of one needs no message, and a group of two needs both members', () => {
     const alone = new AbdGroup({ memberCount: 1 })
     alone.put(A, '1')

@@ -13,6 +13,10 @@ export const ABD_LIMITS = {
    * A peer gets only probes while requests of this size wait for its replies. The chain has the same window.
    */
   inFlightBytesMax: 8 * MiB,
+  /**
+   * A member sends no values in answers while this much waits on the link. It is below the transport's limit.
+   */
+  queuedBytesMax: 16 * MiB,
   /** An operation fails if no majority has replied within this time. */
   giveUpMs: 10_000,
 }

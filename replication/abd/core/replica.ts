@@ -15,6 +15,9 @@ export function onQuery(abd: Abd, from: number, stamp: Stamp, items: readonly Qu
   for (const { key, known } of items) {
     const register = shown(abd.registers, key)
     const isNeeded = known !== null && isHigher(register.tag, known)
+    // The asker cannot know how large the answers will be. Too many large ones would overflow the link, and
+    // again each time that it asks. So this query is ignored, and the asker repeats it as a lost one.
+    if (isNeeded && bytes === 0 && out.queuedBytes(from) >= abd.limits.queuedBytesMax) return
     registers.push(isNeeded ? register : { tag: register.tag, value: null, isRmw: false })
     if (isNeeded) bytes += register.value?.length ?? 0
     if (bytes >= abd.limits.roundBytesMax) break

@@ -38,6 +38,8 @@ export interface Outbox {
   /** Members that get the same message get the same object in a row, so that it is encoded only once. */
   send(to: number, message: AbdMessage): void
   reply(request: RequestId, result: Result): void
+  /** Returns the bytes that were sent to a member and have not left this process yet. */
+  queuedBytes(to: number): number
   /**
    * Called before an operation's clients learn that it has succeeded. The simulator checks invariants here.
    */
