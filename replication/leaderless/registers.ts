@@ -228,16 +228,21 @@ export class Registers {
    * Applies the records that the log had at the start, unless the store has them. Call it before any write.
    */
   restore(records: readonly RegisterRecord[]): void {
-    const newer = records.filter(({ number }) => number > this.#durable)
-    if (newer[0] !== undefined && newer[0].number > this.#durable + 1) {
-      // The log was trimmed, and the store that had its older records is lost. The rest is no use without them.
-      this.#durable = newer.at(-1)?.number ?? 0
-      this.#taken = this.#durable
-      return this.clear()
+    // Whether the records so far give the whole state. They do not if the log was trimmed and the store is
+    // lost. Then only a later record that clears is a new beginning.
+    let isWhole = true
+    let last = this.#durable
+    for (const record of records) {
+      if (record.number <= last) continue
+      const batch = decodeBatch(record)
+      isWhole = batch.clears || (isWhole && record.number === last + 1)
+      if (isWhole) this.#apply(batch)
+      last = record.number
     }
-    for (const record of newer) this.#apply(decodeBatch(record))
+    this.#durable = last
     this.#taken = this.#durable
     this.#summary = this.#storedSummary ?? EMPTY_SUMMARY
+    if (!isWhole) this.clear()
   }
 
   #apply({ number, clears, writes: registers, summary }: Batch): void {

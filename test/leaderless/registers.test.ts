@@ -65,6 +65,28 @@ function allPages(registers: Registers): [Key, Register][] {
   }
 }
 
+test('a trimmed log without its store is forgotten, but not what is written afterwards', () => {
+  const log: RegisterRecord[] = []
+  const write = (registers: Registers, counter: number) => {
+    registers.put(KEY, registerOf(counter, counter))
+    registers.setMemberEpoch(asEpoch(counter))
+    log.push(...registers.takeRecords())
+  }
+  const restartWithoutStore = () => {
+    const registers = new Registers(new MemoryStore())
+    registers.restore(log.slice(1))
+    return registers
+  }
+  const first = new Registers(new MemoryStore())
+  write(first, 1)
+  write(first, 2)
+  const second = restartWithoutStore()
+  expect([second.memberEpoch, second.newest(KEY)]).toEqual([0, UNWRITTEN])
+  write(second, 3)
+  const third = restartWithoutStore()
+  expect([third.memberEpoch, third.synced(KEY)]).toEqual([3, registerOf(3, 3)])
+})
+
 test.each([1, 2, 3, 4, 5])(
   'registers agree with a map across power cuts and a trimmed log (seed %i)',
   (seed) => {
