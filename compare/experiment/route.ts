@@ -16,5 +16,7 @@ export function routeOf({ route, replicas, network }: Point, client: number) {
     linkOf(network, { from: clientName(client), to: replicaName(position) }).delayMs
   const lowest = Math.min(...candidates.map(delayTo))
   const positions = candidates.filter((position) => delayTo(position) === lowest)
-  return { positions, seeksFastest: candidates.length === replicas }
+  // A client that seeks the fastest replica sends one request in 64 to any replica. If some replica is far,
+  // those requests would decide the p99.
+  return { positions, seeksFastest: positions.length === replicas }
 }

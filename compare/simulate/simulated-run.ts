@@ -121,17 +121,14 @@ export class SimulatedRun {
 
   async #take(load: Load): Promise<Measurement> {
     const testbed = this.#testbed
-    const counts = () => ({ cpuUs: testbed.replicas.map(({ cpuUs }) => cpuUs), succeeded: slice.succeeded })
-    const marks: ReturnType<typeof counts>[] = []
+    for (const replica of testbed.replicas) replica.cpuUs = 0
     let beganMs = testbed.nowMs + load.leadInMs
     const slice = new SliceLoad(load, this.#targets(), this.#clock, {
       stream: this.#streamOf(load),
       onBegin: () => {
         beganMs = testbed.nowMs
-        marks.push(counts())
         testbed.startFaults()
       },
-      onEnd: () => marks.push(counts()),
     })
     const issue = () => {
       slice.issueDue()
@@ -153,11 +150,9 @@ export class SimulatedRun {
     }
     const figures = slice.finish()
     if (load.hasTimeline || events.length > 0 || slice.inFlight + figures.errors > 0) this.isReusable = false
-    const [from = counts(), to = counts()] = marks
-    const requests = to.succeeded - from.succeeded
-    const perRequest = (us: number, i: number) =>
-      Math.round((100 * (us - (from.cpuUs[i] ?? 0))) / requests) / 100
-    const cpuUs = requests === 0 ? null : to.cpuUs.map(perRequest)
+    // The lead-in and the last answers count too, because a batch is charged long before it is answered.
+    const { succeeded } = slice
+    const cpuUs = succeeded === 0 ? null : testbed.replicas.map((one) => hundredths(one.cpuUs / succeeded))
     return { ...figures, cpuUs, clientCpuShare: null, machineCpuShare: null, events }
   }
 
@@ -195,3 +190,5 @@ export class SimulatedRun {
     }
   }
 }
+
+const hundredths = (us: number) => Math.round(us * 100) / 100

@@ -12,6 +12,8 @@ const SLICE_MS_MIN = 40
 const DELAYS_MIN = 4
 /** Each slot of a closed loop sends at least this many requests in a slice. */
 const ROUNDS_MIN = 4
+/** A closed loop sends at least this many requests in a slice, because idle time costs little. */
+const REQUESTS_MIN = 50
 
 export function shortestSliceMs({ network, sliceMs }: Point): number {
   const delaysMs = network.links.map(({ delayMs }) => DELAYS_MIN * delayMs)
@@ -28,5 +30,6 @@ export function closedSliceMs(
   loop: { readonly outstanding: number; readonly perSecond: number },
 ) {
   if (loop.perSecond === 0) return point.sliceMs
-  return Math.max(openSliceMs(point, loop), (1000 * ROUNDS_MIN * loop.outstanding) / loop.perSecond)
+  const requests = Math.max(REQUESTS_MIN, ROUNDS_MIN * loop.outstanding)
+  return Math.max(openSliceMs(point, loop), (1000 * requests) / loop.perSecond)
 }

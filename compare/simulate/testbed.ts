@@ -30,11 +30,12 @@ export interface Replica extends Host {
   readonly server: SimDataServer
 }
 
-export interface Client extends Pick<SimClient, 'submit'> {
+export interface Client {
   readonly name: string
   /** The policy with which its reads follow the point's route. So do its writes, if any member takes them. */
   readonly policy: ReadPolicy
   readonly processes: readonly SimProcess[]
+  submit(...request: Parameters<SimClient['submit']>): void
 }
 
 const DURABILITIES = {
@@ -176,7 +177,11 @@ export class Testbed {
       name,
       policy: contender.readsAt === 'any' ? choice : contender.readsAt,
       processes: parts.map(({ process }) => process),
-      submit: (operation, waiter) => parts[turn++ % parts.length]?.submit(operation, waiter) ?? false,
+      submit: (operation, waiter) => {
+        const part = parts[turn++ % parts.length]
+        // Without batching, this is an iteration of its own, so the request travels alone.
+        part?.process.run(() => part.submit(operation, waiter))
+      },
     }
   }
 

@@ -1,0 +1,39 @@
+/** Holds the files of experiments/papers to the main claims of the papers. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { parseDescription } from '../../compare/experiment/description.ts'
+import { experimentOf } from '../../compare/experiment/experiment.ts'
+import { simulatedSlices } from '../support/simulated-slices.ts'
+
+const FOLDER = 'experiments/papers'
+const figure = (file: string) => parseDescription(JSON.parse(readFileSync(`${FOLDER}/${file}`, 'utf8')))
+
+test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {
+  const { costs, description } = experimentOf(figure(file))
+  expect(costs).not.toBeNull()
+  expect(description.note).toMatch(/200[49], figure/)
+})
+
+test('CRAQ, figure 4: seven replicas answer about seven times as many reads as the tail', async () => {
+  const { of } = await simulatedSlices({
+    ...figure('craq-4.json'),
+    replicas: 7,
+    seconds: 0.05,
+    bandwidth: 10,
+  })
+  expect(of('craq').perSecond / of('chain').perSecond).toBeCloseTo(7, 0)
+})
+
+test('CRAQ, figure 13: reads stay in their site while writes are rare, and the chain’s never do', async () => {
+  const { of } = await simulatedSlices({ ...figure('craq-13.json'), rate: [5, 50], seconds: 2 })
+  expect(of('craq', 0).reads?.p50Us).toBeLessThan(1000)
+  expect(of('craq', 1).reads?.p50Us).toBeGreaterThan(40_000)
+  expect(of('chain', 0).reads?.p50Us).toBeGreaterThan(80_000)
+})
+
+test('Chain Replication, figure 4: at 30 % updates a chain of two beats primary/backup and weak reads', async () => {
+  const changes = { vary: undefined, replicas: 2, reads: 70, records: 100, seconds: 0.1 }
+  const { of } = await simulatedSlices({ ...figure('chain-replication-4.json'), ...changes })
+  expect(of('chain').perSecond).toBeGreaterThan(of('primary-backup').perSecond)
+  expect(of('chain').perSecond).toBeGreaterThan(of('craq-eventual').perSecond)
+})
