@@ -63,6 +63,10 @@ export async function withExistingCluster(
     const protocols = experiment.contenders.map(({ name }) => name)
     fitted({ ...experiment.description, protocols }, facts)
     const prefix = `catenary-compare/${randomBytes(4).toString('hex')}/`
+    // The key does not exist, so this only finds out whether the user may write there.
+    await client.delete(prefix).catch(({ message }: Error) => {
+      throw new ExperimentError(`servers: the load needs keys that begin with catenary-compare/: ${message}`)
+    })
     const start = async () => running(client, facts, { connect: cluster, prefix })
     try {
       await work({ refusal: () => null, missing: async () => null, start })
