@@ -84,6 +84,7 @@ const LONGER = [
     'rolling-upgrade',
     'quorum',
     'abd',
+    'leaderless',
     'hermes',
     'patroni',
     'curator',

@@ -225,7 +225,7 @@ export class Listener implements ConnectionListener {
   routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
     const { topology } = this
     const route = topology.routeOf(keys, !this.proxies)
-    if (route.isHead || this.proxies) return route
+    if (route.isWriter || this.proxies) return route
     // A server that is the head of any chain appears as a Redis master, and clients never send READONLY to a
     // master. So such a server answers reads of its other chains even without READONLY.
     const mayRead = route.isReader && !isWrite(command) && (client.readOnly || topology.leadsAny)

@@ -128,7 +128,7 @@ export class Pipeline {
     const keys = keysOf(command, args)
     if (keys.length === 0)
       return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
-    const { chain, isHead } = this.#route(command, keys)
+    const { chain, isWriter } = this.#route(command, keys)
     const last = this.#batches.at(-1)
     if (isWrite(command)) {
       if (!this.#mayGoToHead(chain)) return false
@@ -137,7 +137,7 @@ export class Pipeline {
       // This read directly follows a write, so the client believes that this server is the head (the Redis
       // master) for the key. This server is not the head, so redirect the client, which then updates its slot
       // map.
-      if (!isHead && !this.#session.readOnly && !this.#listener.proxies)
+      if (!isWriter && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
       this.#readsInRow++

@@ -28,6 +28,7 @@ import type { ClusterView } from '../server/cluster-view.ts'
 import type { Scheduler } from '../server/scheduler.ts'
 import type { RedisPorts } from './ports.ts'
 import type { ReadDone, RedisStore, WriteDone, WriteLane } from './store.ts'
+import { isWriter } from './topology.ts'
 import { isElsewhere, ProxyLane } from './write-lane.ts'
 
 const TIMEOUT_MS = 10_000
@@ -159,9 +160,11 @@ export class ProxyStore implements RedisStore {
     return new ProxyLane({
       local: this.#local.openLane(),
       configOf: (chain) => this.view.config(chain),
-      isHead: (config) => config?.members[0]?.server === this.id,
+      isHead: (config) => config !== null && isWriter(this, config),
       forward: (chain, command, done) => this.#writeElsewhere(chain, command, lanes, done),
+      // Without a leader, the native client does not keep writes in order. So they are sent one at a time.
       hasRoom: () =>
+        this.view.protocol.writers === 'head' &&
         this.#forwarded.count < CLIENT_LIMITS.outstandingMax / 2 &&
         this.#forwarded.bytes < CLIENT_LIMITS.outstandingBytesMax / 2,
     })

@@ -15,6 +15,8 @@ export interface Route {
   readonly config: ChainConfig
   /** Whether this server is the head of the chain. */
   readonly isHead: boolean
+  /** Whether this server accepts writes of the chain: as its head, or as any member if there is no leader. */
+  readonly isWriter: boolean
   /** Whether this server answers reads of the chain. */
   readonly isReader: boolean
 }
@@ -67,6 +69,7 @@ export class Topology {
         chain: config.chain,
         config,
         isHead: config.members[0]?.server === self,
+        isWriter: isWriter(this.#store, config),
         isReader: config.members.some((member) => member.server === self && serves(member)),
       }))
     this.#leaders = new Set(
@@ -211,3 +214,9 @@ export class Topology {
     return count
   }
 }
+
+/** Whether a server accepts the writes of a chain. */
+export const isWriter = ({ id, view }: Pick<RedisStore, 'id' | 'view'>, { members }: ChainConfig): boolean =>
+  view.protocol.writers === 'any'
+    ? members.some(({ server, serving }) => server === id && serving)
+    : members[0]?.server === id
