@@ -23,6 +23,8 @@ export interface ProtocolTraits {
   readonly members: 'managed' | 'fixed'
   /** The supported operations. A server refuses any other operation before it reaches a replica. */
   readonly operations: readonly Operation[]
+  /** False if strong reads may be stale. Comparisons then say so. Default: true. */
+  readonly isLinearizable?: boolean
   /** The interval of a replica's `tick` events. */
   readonly tickMs: number
 }
@@ -150,7 +152,11 @@ export const PROTOCOLS = {
     tickMs: CHAIN_TICK_MS,
   },
   abd: { summary: 'a majority quorum without a leader', ...ABD },
-  'abd-no-write-back': { summary: 'NOT linearizable: ABD whose reads never write back', ...ABD },
+  'abd-no-write-back': {
+    summary: 'NOT linearizable: ABD whose reads never write back',
+    isLinearizable: false,
+    ...ABD,
+  },
   hermes: {
     summary: 'local reads, and writes in one round from any member to all',
     writers: 'any',
@@ -167,6 +173,9 @@ export const REPLICATIONS = Object.keys(PROTOCOLS) as readonly Replication[]
 
 export const hasFixedMembers = (replication: Replication): boolean =>
   PROTOCOLS[replication].members === 'fixed'
+
+export const isLinearizable = (replication: Replication): boolean =>
+  (PROTOCOLS[replication] as ProtocolTraits).isLinearizable ?? true
 
 export const isLeaderless = (replication: Replication): boolean =>
   (PROTOCOLS[replication] as ProtocolTraits).writers === 'any'
@@ -193,7 +202,7 @@ const expires = (expiry: Expiry): boolean =>
 
 /** What users call the operations whose names would tell them little. */
 const KNOWN_AS: Partial<Record<Operation, string>> = {
-  call: 'scripts, collections and Redis commands on keys',
+  call: 'scripts, collections, and Redis commands other than GET and SET',
   changes: 'watches',
   delegations: 'a cache in the client',
   expiry: 'a time to live',

@@ -2,7 +2,13 @@
  * What an experiment can name in `protocols`. A contender is one line in a chart: a system, and the way in
  * which clients read from it.
  */
-import { PROTOCOLS, REPLICATIONS, type Readers, type Replication } from '../../protocol/replication.ts'
+import {
+  isLinearizable,
+  PROTOCOLS,
+  REPLICATIONS,
+  type Readers,
+  type Replication,
+} from '../../protocol/replication.ts'
 
 export type Contender = OurContender | PeerContender
 
@@ -49,7 +55,7 @@ function protocol(replication: Replication, changes: Partial<OurContender> = {})
     kind: 'catenary',
     name: replication,
     title: TITLES[replication] ?? replication,
-    isLinearizable: !replication.endsWith('no-write-back'),
+    isLinearizable: isLinearizable(replication),
     replication,
     readsAt: replication.startsWith('raft') ? 'head' : PROTOCOLS[replication].readers,
     consistency: 'strong',
