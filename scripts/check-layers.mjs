@@ -28,7 +28,7 @@ const MAY_IMPORT = {
   replication: [...CORE_LAYERS, 'transport', 'runtime', 'coordinator/process', 'server'],
   sim: [...DEPLOYED_LAYERS, 'replication'],
   compare: [...DEPLOYED_LAYERS, 'sim'],
-  learn: [...DEPLOYED_LAYERS, 'replication', 'sim'],
+  learn: [...DEPLOYED_LAYERS, 'replication', 'sim', 'compare', 'experiments'],
   cli: [...DEPLOYED_LAYERS, 'replication', 'sim', 'compare', 'learn'],
   scripts: [],
 }

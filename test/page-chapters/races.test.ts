@@ -1,13 +1,16 @@
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { type Description, parseDescription } from '../../compare/experiment/description.ts'
+import { experimentOf } from '../../compare/experiment/experiment.ts'
 import type { RaceScenario } from '../../learn/page/chapters/chapter.ts'
 import { changesOf, withChanges } from '../../learn/page/race/changes.ts'
 import {
   type Conditions,
-  HEALTHY,
   type ProtocolName,
   RACE_MS,
   type Request,
 } from '../../learn/page/race/conditions.ts'
+import { conditionsOf, setupOf } from '../../learn/page/race/experiment.ts'
 import { Lane } from '../../learn/page/race/lane.ts'
 import { RACES } from '../../learn/page/race/races.ts'
 import { figuresAt } from '../../learn/page/race/record.ts'
@@ -64,9 +67,21 @@ const within = (least: number, most: number) =>
 const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
 const median = (ms: number) => ({ median: about(ms) })
 const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.25)]
-const ONE_LEASE = within(250, 700)
-const [OVERLOADED, TIMED_OUT, PROMPT] = [within(150, 5000), within(1400, 2800), within(20, 60)]
+const [NO_LEASE, ONE_LEASE] = [within(80, 200), within(250, 500)]
+const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
 const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
+const SHORT_NAMES: Partial<Record<ProtocolName, string>> = {
+  'raft-lease': 'raft',
+  'raft-followers': 'followers',
+  'primary-backup': 'backup',
+  'primary-backup-local': 'local',
+}
+const HEALTHY = conditionsOf(fileOf('healthy'))
+
+function fileOf(id: string): Description {
+  const path = new URL(`../../experiments/race/${id}.json`, import.meta.url)
+  return parseDescription(JSON.parse(readFileSync(path, 'utf8')))
+}
 
 /**
  * The claims that the teaching page makes in its races (side-by-side simulations of protocols). A race pauses
@@ -81,40 +96,40 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
       [CHAINS]: { flying: expect.arrayContaining(['write 0>1']), valuesTo: [1] },
     },
     'after four message delays': {
-      [STARS]: { write: { median: within(40, 52) } },
+      [STARS]: { write: { median: within(40, 58) } },
       [CHAINS]: { waiting: 1, flying: expect.arrayContaining(['other 1>0']) },
     },
-    'after six delays': { [CHAINS]: { write: { median: within(60, 75) } } },
-    'about 50 ms instead of 70. Reads take 20 ms': {
-      [STARS]: { write: median(50), read: median(20) },
-      [CHAINS]: { write: median(70), read: median(20) },
+    'after six delays': { [CHAINS]: { write: { median: within(60, 82) } } },
+    'about 55 ms instead of 80. Reads take 23 ms': {
+      [STARS]: { write: median(55), read: median(23) },
+      [CHAINS]: { write: median(80), read: median(23) },
     },
   },
   slow: {
     'second replica are ten times slower': { [ALL]: { conditions: { slow: 'second', slowness: 10 } } },
     'Raft has answered': { raft: { waiting: 0 }, 'chain craq backup': { waiting: 1 } },
-    'about 50 ms, and all others take nearly twice as long': {
-      raft: { write: median(50) },
-      backup: { write: median(1.9 * 50) },
-      [CHAINS]: { write: median(1.9 * 70) },
+    'about 55 ms, and all others take nearly twice as long': {
+      raft: { write: median(55) },
+      backup: { write: median(1.9 * 55) },
+      [CHAINS]: { write: median(1.9 * 80) },
     },
   },
   reads: {
-    'more reads than one replica can answer': { craq: { conditions: { rate: 320, readPercent: 95 } } },
+    'more reads than one replica can answer': { craq: { conditions: { rate: 360, readPercent: 95 } } },
     'busy all the time': { chain: { busy: [IDLE, IDLE, FULL] }, raft: { busy: [FULL, IDLE, IDLE] } },
-    'CRAQ wins the reads with 20 ms': {
-      craq: { read: median(20), busy: [HALF, HALF, HALF] },
-      'raft-any': { read: { median: within(40, 100) }, busy: [HALF, HALF, HALF] },
+    'CRAQ wins the reads with 23 ms': {
+      craq: { read: median(23), busy: [HALF, HALF, HALF] },
+      followers: { read: { median: within(40, 100) }, busy: [HALF, HALF, HALF] },
       'chain raft': { read: { median: OVERLOADED } },
     },
   },
   writes: {
     'more than twice as long in a chain. Who wins at 72 writes': {
-      [CHAINS]: { write: median(125), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
-      [STARS]: { write: median(50) },
+      [CHAINS]: { write: median(140), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
+      [STARS]: { write: { median: within(50, 65) } },
     },
     'sends it four times, and cannot keep up': {
-      [CHAINS]: { write: median(125), valuesTo: [1] },
+      [CHAINS]: { write: median(140), valuesTo: [1] },
       [STARS]: {
         write: { median: OVERLOADED },
         valuesTo: [1, 2, 3, 4],
@@ -124,38 +139,48 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
   'head-dies': {
     'crash after one second': { [ALL]: { conditions: { crash: { position: 'first', atMs: 1000 } } } },
-    'No protocol can write. The chains still answer reads': {
-      [CHAINS]: { writes: 'none', reads: 'all' },
+    'The head of the plain chain had none. Both chains still answer reads': {
+      chain: { writes: 'all', reads: 'all' },
+      craq: { writes: 'none', reads: 'all' },
       raft: { writes: 'none', reads: 'none' },
       backup: { writes: 'none' },
     },
-    'Raft has waited for its election timeout': {
-      raft: { writes: 'all', write: { p99: TIMED_OUT }, read: { p99: TIMED_OUT } },
-      'chain craq backup': { writes: 'all', write: { p99: ONE_LEASE } },
+    'after less than half a second. The chains have answered reads all the time': {
+      'craq raft backup': { writes: 'all', write: { p99: ONE_LEASE } },
+      chain: { writes: 'all', write: { p99: NO_LEASE } },
       [CHAINS]: { read: { p99: PROMPT } },
     },
   },
   'tail-dies': {
     'crash after one second': { [ALL]: { conditions: { crash: { position: 'last', atMs: 1000 } } } },
-    'Only Raft still writes': {
-      raft: { writes: 'all', reads: 'all' },
-      backup: { writes: 'none', reads: 'all' },
+    'Raft has not stopped, and the primary writes again': {
+      [STARS]: { writes: 'all', reads: 'all' },
       craq: { writes: 'none', reads: 'all' },
       chain: { writes: 'none', reads: 'none' },
     },
     'until the dead replica was removed': {
       raft: { write: { p99: PROMPT } },
-      'chain craq backup': { writes: 'all', write: { p99: ONE_LEASE }, members: [0, 1] },
+      [CHAINS]: { writes: 'all', write: { p99: ONE_LEASE }, members: [0, 1] },
+      backup: { writes: 'all', write: { p99: NO_LEASE }, members: [0, 1] },
     },
   },
   'two-sites': {
     '40 ms further away': { [ALL]: { conditions: { distanceMs: 40 } } },
-    'no other protocol answers in 20 ms at both sites': {
-      raft: { write: { medianAtA: about(50), medianAtB: about(130) } },
+    'none of the others answers in 23 ms at both sites': {
+      raft: { write: { medianAtA: about(55), medianAtB: about(130) } },
       'chain craq backup': { write: { medianAtA: within(120, 170), medianAtB: within(200, 250) } },
-      craq: { read: { medianAtA: about(20), medianAtB: about(20) } },
+      craq: { read: { medianAtA: about(23), medianAtB: about(23) } },
       chain: { read: { medianAtA: about(100) } },
       [STARS]: { read: { medianAtB: about(100) } },
+    },
+  },
+  rivals: {
+    'any replica takes a write': { 'hermes abd': { write: { median: null }, members: [0, 1, 2] } },
+    'after one round. ABD needs two': { 'local hermes': { waiting: 0 }, 'craq abd': { waiting: 1 } },
+    'read as fast as CRAQ, and write faster. A read of ABD takes twice as long': {
+      'local hermes': { read: median(23), write: median(55) },
+      craq: { read: median(23), write: median(80) },
+      abd: { read: median(2 * 23), write: median(75) },
     },
   },
 }
@@ -172,9 +197,9 @@ test.each(RACES)(
       expect(stops.map(({ text }) => text)).toEqual(claims.map(([words]) => expect.stringContaining(words)))
       for (const [i, { atMs, text }] of stops.entries())
         for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
-          if (names.split(' ').includes(protocol))
+          if (names.split(' ').includes(SHORT_NAMES[protocol] ?? protocol))
             expect(viewOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
-      const operations = operationsOf(lane.cluster.history.events)
+      const operations = operationsOf(lane.history.events)
       expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
     }
     const advice =
@@ -186,8 +211,25 @@ test.each(RACES)(
   },
 )
 
+test.each(RACES)('$title: the page simulates what the experiment file describes', ({ id, conditions }) => {
+  const { contenders, points, costs } = experimentOf(fileOf(id))
+  expect(conditions.protocols.map((protocol) => setupOf(protocol, conditions))).toEqual(
+    contenders.map((contender) => ({ contender, point: points[0], costs })),
+  )
+})
+
+test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in flight', async (protocol) => {
+  const crash = { position: 'first', atMs: 500 } as const
+  const lane = await run(protocol, { ...HEALTHY, rate: 100, readPercent: 20, crash }, 2000)
+  const answered = new Set(lane.record.answers.map(({ request }) => request))
+  expect(lane.record.requests.filter((request) => request.atMs < 1500 && !answered.has(request))).toEqual([])
+  expect(lane.history.counts.unknown).toBeGreaterThan(0)
+  const operations = operationsOf(lane.history.events)
+  expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+})
+
 test('a slow leader makes Raft slow, too', async () => {
-  const { record } = await run('raft', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
+  const { record } = await run('raft-lease', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
   expect(figuresAt(record, 200).write.median).toBeGreaterThan(100)
 })
 

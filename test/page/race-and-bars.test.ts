@@ -35,13 +35,13 @@ test('a race plays to its next stop, and its address follows the sliders and the
     'Raft, leader reads',
     'Primary/backup',
   ])
-  await goTo('15/healthy?protocols=craq,raft')
+  await goTo('15/healthy?protocols=craq,raft-lease')
   await shows(page, 'your own conditions')
   await page.getByRole('button', { name: 'last replica', exact: true }).click()
   await page.locator('[data-role=dead]').nth(1).waitFor()
   await page.getByRole('button', { name: 'stop 1' }).click()
   await page.getByRole('slider', { name: 'Replicas' }).press('ArrowRight')
-  await addressIs(page, '#15/healthy/2?protocols=craq,raft&replicas=4&crash=last@0')
+  await addressIs(page, '#15/healthy/2?protocols=craq,raft-lease&replicas=4&crash=last@0')
   await recorded(page)
   expect(await page.locator('.lane-replica').count()).toBe(8)
 })

@@ -2,7 +2,7 @@
  * Encodes the settings that a visitor has changed in a race (a side-by-side run of several protocols) as a
  * part of the URL: `replicas=5&crash=first@1200`.
  */
-import { type Conditions, POSITIONS, PROTOCOLS, type ProtocolName, RACE_MS } from './conditions.ts'
+import { type Conditions, POSITIONS, PROTOCOL_NAMES, RACE_MS } from './conditions.ts'
 
 export const SLIDERS = [
   { name: 'replicas', label: 'Replicas', unit: '', min: 3, max: 7, step: 1 },
@@ -12,7 +12,6 @@ export const SLIDERS = [
   { name: 'distanceMs', label: 'Sites', unit: ' ms apart', min: 0, max: 100, step: 10 },
 ] as const
 
-export const PROTOCOL_NAMES = Object.keys(PROTOCOLS) as readonly ProtocolName[]
 export const LANES_MIN = 2
 export const LANES_MAX = 4
 

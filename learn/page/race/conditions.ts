@@ -2,29 +2,28 @@
  * A race runs several replication protocols side by side in a simulation. This file defines its conditions,
  * such as the load and the faults, which are the same for every protocol.
  */
-import type { Replication } from '../../../protocol/replication.ts'
+import healthy from '../../../experiments/race/healthy.json' with { type: 'json' }
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 interface Protocol {
   readonly title: string
-  readonly replication: Replication
-  /** The role of the replica that takes the writes. */
-  readonly first: 'head' | 'leader' | 'primary'
-  readonly readsAt: 'head' | 'tail' | 'any'
+  /** The role of the replica that takes the writes, or null if every replica does. */
+  readonly first: 'head' | 'leader' | 'primary' | null
 }
 
-/**
- * The protocols that can be compared side by side. All of them serve reads under a lease, including Raft's
- * leader.
- */
+/** The protocols that a visitor can choose, by their names in `catenary compare`. */
 export const PROTOCOLS = {
-  chain: { title: 'Chain', replication: 'chain', first: 'head', readsAt: 'tail' },
-  craq: { title: 'CRAQ', replication: 'craq', first: 'head', readsAt: 'any' },
-  raft: { title: 'Raft, leader reads', replication: 'raft-lease', first: 'leader', readsAt: 'head' },
-  'raft-any': { title: 'Raft, reads anywhere', replication: 'raft-lease', first: 'leader', readsAt: 'any' },
-  backup: { title: 'Primary/backup', replication: 'primary-backup', first: 'primary', readsAt: 'head' },
+  chain: { title: 'Chain', first: 'head' },
+  craq: { title: 'CRAQ', first: 'head' },
+  'raft-lease': { title: 'Raft, leader reads', first: 'leader' },
+  'raft-followers': { title: 'Raft, reads anywhere', first: 'leader' },
+  'primary-backup': { title: 'Primary/backup', first: 'primary' },
+  'primary-backup-local': { title: 'Primary, local reads', first: 'primary' },
+  hermes: { title: 'Hermes', first: null },
+  abd: { title: 'ABD', first: null },
 } as const satisfies Record<string, Protocol>
 export type ProtocolName = keyof typeof PROTOCOLS
+export const PROTOCOL_NAMES = Object.keys(PROTOCOLS) as readonly ProtocolName[]
 
 /** Positions that identify a replica in any protocol. `first` is the initial head, leader or primary. */
 export const POSITIONS = ['first', 'second', 'last'] as const
@@ -45,25 +44,16 @@ export interface Conditions {
   readonly crash: { readonly position: ReplicaPosition; readonly atMs: number } | null
 }
 
-export const HEALTHY: Conditions = {
-  seed: 1,
-  protocols: ['chain', 'craq', 'raft', 'backup'],
-  replicas: 3,
-  rate: 30,
-  readPercent: 70,
-  slowness: 1,
-  slow: 'second',
-  distanceMs: 0,
-  crash: null,
-}
+/** The machines and the values, which are the same in all races. */
+export const MACHINES = {
+  delayMs: healthy.delay,
+  syncMs: healthy.costs.syncUs / 1000,
+  messageMs: healthy.costs.messageUs / 1000,
+  valueMs: (healthy.costs.kilobyteUs * healthy.values) / 1e6,
+  valueBytes: healthy.values,
+} as const
 
-/**
- * The simulated machines. A message travels for `delayMs`. A replica works for `messageMs` on each message
- * that it sends or receives, and for `valueMs` on each value in it.
- */
-export const MACHINES = { delayMs: 10, syncMs: 2, messageMs: 0.2, valueMs: 3 } as const
-
-export const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`)
+export const KEYS = Array.from({ length: healthy.records }, (_, i) => `k${i}`)
 
 /**
  * The time of the first read. A run begins with a single write and this single read, so that the reader can
@@ -71,7 +61,7 @@ export const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`)
  */
 const FIRST_READ_MS = 120
 export const LOAD_FROM_MS = 200
-export const RACE_MS = 5000
+export const RACE_MS = healthy.seconds * 1000
 /** The simulation continues for at least this long after a crash, so that the recovery can be seen. */
 const RECOVERY_MS = 4000
 

@@ -1,30 +1,25 @@
-import type { ReadPolicy } from '../../../client/core/events.ts'
+import type { MachineWatcher } from '../../../compare/simulate/machines.ts'
+import { Testbed } from '../../../compare/simulate/testbed.ts'
 import type { Batch } from '../../../protocol/codec/batch.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { isProbe } from '../../../protocol/peer-messages.ts'
 import { slotOf } from '../../../protocol/slots.ts'
+import { HistoryRecorder } from '../../../sim/client/history.ts'
 import { outputOf } from '../../../sim/client/kv-operations.ts'
 import type { Waiter } from '../../../sim/client/sim-client.ts'
-import { SimCluster } from '../../../sim/cluster.ts'
-import { CALM } from '../../../sim/cluster-shape.ts'
-import type { ParcelView } from '../../../sim/kernel/parcel.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { raftEntryCount } from '../../../sim/quorum-groups.ts'
-import { type SimDataServer, STORE_LISTENER } from '../../../sim/server/sim-data-server.ts'
 import { askedOf } from '../board/visitor-client.ts'
 import {
   type Conditions,
-  indexOfPosition,
   KEYS,
   lengthMsOf,
   MACHINES,
-  PROTOCOLS,
   type ProtocolName,
   type Request,
-  replicasAtA,
   requestsOf,
 } from './conditions.ts'
+import { setupOf } from './experiment.ts'
 import {
   busyAt,
   clientAt,
@@ -53,48 +48,43 @@ const WINDOW = 24
 export class Lane implements ShownLane {
   readonly protocol: ProtocolName
   readonly conditions: Conditions
-  readonly cluster: SimCluster
   readonly record: LaneRecord
+  readonly history: HistoryRecorder
   /** The simulation has been recorded up to this time. The value is negative until the cluster is ready. */
   recordedMs = -1
-  #startUs = 0
-  #replicas: readonly SimDataServer[] = []
-  /** The names of the processes, in the order in which the record numbers them. */
+  readonly #testbed: Testbed
+  /** When the race began on the simulator's clock, or null during the warm-up. */
+  #startMs: number | null = null
+  /** The names of the replicas and the clients, in the order in which the record numbers them. */
   #names: readonly string[] = []
   readonly #windows = new Map<string, { open: number; readonly queue: Request[] }>()
 
   constructor(protocol: ProtocolName, conditions: Conditions) {
-    const { replicas, seed } = conditions
-    const { replication } = PROTOCOLS[protocol]
-    const [delayUs, syncUs] = [MACHINES.delayMs * 1000, MACHINES.syncMs * 1000]
     this.protocol = protocol
     this.conditions = conditions
     this.record = { requests: requestsOf(conditions), flights: [], answers: [], work: [], lineups: [] }
-    this.cluster = new SimCluster({
-      rng: new Rng(seed).fork('race'),
-      shape: { replication, servers: replicas, replicationFactor: replicas, clients: 2, iterationUs: 20 },
-      environment: {
-        ...CALM,
-        latencyUs: [delayUs, delayUs],
-        fsyncUs: [syncUs, syncUs],
-        slowMessageShare: 0,
-        slowSyncShare: 0,
-      },
+    this.#testbed = new Testbed({
+      ...setupOf(protocol, conditions),
+      rng: new Rng(conditions.seed).fork('race'),
     })
+    this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
   }
 
-  /** Runs the race, and yields after each small piece of work. @throws {Error} an invariant is broken. */
+  /** Runs the race, and yields after each small piece of work. @throws {Error} a process has found a bug. */
   async *run(): AsyncGenerator<void> {
-    const { cluster, conditions, record } = this
-    cluster.boot()
-    while (!cluster.isWhole) yield await this.#pass()
-    this.#locate()
+    const { conditions, record } = this
+    const testbed = this.#testbed
+    yield await testbed.begin()
+    this.#names = [...testbed.replicas, ...testbed.clients].map(({ name }) => name)
     yield* this.#warmUp()
-    this.#start()
+    this.#startMs = testbed.nowMs
+    testbed.startFaults()
+    for (const request of record.requests)
+      testbed.cluster.scheduler.after(request.atMs * 1000, () => this.#ask(request))
     for (let atMs = 0; this.recordedMs < lengthMsOf(conditions); atMs += STEP_MS) {
-      record.lineups.push({ atMs, members: cluster.members().map(({ name }) => this.#names.indexOf(name)) })
+      record.lineups.push({ atMs, members: testbed.members().map((name) => this.#names.indexOf(name)) })
       this.recordedMs = atMs
-      yield await this.#pass()
+      yield await testbed.pass(STEP_MS)
     }
   }
 
@@ -113,102 +103,43 @@ export class Lane implements ShownLane {
     }
   }
 
-  async #pass(): Promise<void> {
-    await this.cluster.seconds(STEP_MS / 1000)
-    if (this.cluster.failure !== null) throw new Error(this.cluster.failure.what)
-  }
-
   get #nowMs(): number {
-    return (this.cluster.scheduler.nowUs - this.#startUs) / 1000
-  }
-
-  /** Gives each process its site. The coordinator is at site A. */
-  #locate(): void {
-    const { cluster } = this
-    this.#replicas = cluster.members()
-    this.#names = [...this.#replicas, ...cluster.clients].map(({ process }) => process.name)
-    for (const from of cluster.processes.keys())
-      for (const to of cluster.processes.keys())
-        cluster.network.slow(from, to, this.#delayMs({ from, to }) / MACHINES.delayMs)
-  }
-
-  #delayMs({ from, to }: { from: string; to: string }): number {
-    const { conditions } = this
-    const isAtB = (name: string) => {
-      const index = this.#names.indexOf(name)
-      return index >= replicasAtA(conditions) && index !== conditions.replicas
-    }
-    return MACHINES.delayMs + (isAtB(from) === isAtB(to) ? 0 : conditions.distanceMs)
+    return this.#testbed.nowMs - (this.#startMs ?? 0)
   }
 
   /** Writes every key, opens all connections, and lets the clients learn which replica is near. */
   async *#warmUp(): AsyncGenerator<void> {
-    for (const client of this.cluster.clients) client.boot()
-    const { readsAt } = PROTOCOLS[this.protocol]
-    const isAny = readsAt === 'any'
+    const testbed = this.#testbed
+    testbed.applyConditions(this.#watcher)
     for (const kind of ['write', 'read', 'read'] as const) {
       let open = KEYS.length
-      for (const [i, key] of KEYS.entries())
-        this.#submit({ atMs: 0, client: i % 2, kind, key }, isAny ? 'spread' : readsAt, () => open--)
-      while (open > 0) yield await this.#pass()
+      for (const [i, key] of KEYS.entries()) this.#submit({ atMs: 0, client: i % 2, kind, key }, () => open--)
+      while (open > 0) yield await testbed.pass(STEP_MS)
     }
   }
 
-  #start(): void {
-    const { cluster, conditions, record } = this
-    const { scheduler, network } = cluster
-    const { crash } = conditions
-    this.#startUs = scheduler.nowUs
-    for (const [index, { disk }] of this.#replicas.entries()) disk.slowness = this.#slownessOf(index)
-    for (const request of record.requests) scheduler.after(request.atMs * 1000, () => this.#ask(request))
-    if (crash !== null)
-      scheduler.after(crash.atMs * 1000, () =>
-        this.#replicas[indexOfPosition(crash.position, conditions)]?.crash(),
-      )
-    network.watcher = {
-      sent: (parcel) => this.#onParcel(parcel, 'from'),
-      handles: (parcel) => {
-        this.#onParcel(parcel, 'to')
-        return parcel.payload
-      },
-      lost: () => {},
-    }
-  }
-
-  #slownessOf(replica: number): number {
-    return replica === indexOfPosition(this.conditions.slow, this.conditions) ? this.conditions.slowness : 1
-  }
-
-  /** Charges the CPU time of a message to its sender or receiver, and records the message when it is sent. */
-  #onParcel(parcel: ParcelView, end: 'from' | 'to'): void {
-    if (parcel.listener !== STORE_LISTENER) return
-    const ends = { from: this.#names.indexOf(parcel.from), to: this.#names.indexOf(parcel.to) }
-    const contents = contentsOf(parcel.payload as Batch)
-    if (contents.length === 0) return
-    if (end === 'from') {
-      const purpose = contents.find((each) => each.purpose !== 'other')?.purpose ?? 'other'
-      const sentMs = this.#nowMs
-      const arrivesMs = sentMs + this.#delayMs(parcel)
-      this.record.flights.push({ ...ends, purpose, messages: contents.length, sentMs, arrivesMs })
-    }
-    const replica = ends[end]
-    const process = this.#replicas[replica]?.process
-    if (process === undefined) return
-    for (const { purpose, values } of contents) {
-      const ms = (MACHINES.messageMs + values * MACHINES.valueMs) * this.#slownessOf(replica)
-      const fromMs = (process.occupy(Math.round(ms * 1000)) - this.#startUs) / 1000
-      this.record.work.push({ replica, purpose, fromMs, untilMs: fromMs + ms })
-    }
-  }
-
-  /**
-   * Chooses where clients send reads. If the protocol allows reads at any replica, clients use round-robin.
-   * But if one replica is slow or there are two sites, they use the replica that answers fastest.
-   */
-  get #policy(): ReadPolicy {
-    const { readsAt } = PROTOCOLS[this.protocol]
-    if (readsAt !== 'any') return readsAt
-    return this.conditions.distanceMs > 0 || this.conditions.slowness > 1 ? 'nearest' : 'spread'
+  readonly #watcher: MachineWatcher = {
+    onMessage: ({ from, to, batch, leftUs, arrivesUs }) => {
+      const purposes = purposesIn(batch)
+      if (this.#startMs === null || purposes.length === 0) return
+      this.record.flights.push({
+        from: this.#names.indexOf(from),
+        to: this.#names.indexOf(to),
+        purpose: chiefOf(purposes),
+        messages: purposes.length,
+        sentMs: leftUs / 1000 - this.#startMs,
+        arrivesMs: arrivesUs / 1000 - this.#startMs,
+      })
+    },
+    onWork: ({ host, batch, fromUs, untilUs }) => {
+      if (this.#startMs === null) return
+      this.record.work.push({
+        replica: this.#names.indexOf(host),
+        purpose: batch === null ? 'write' : chiefOf(purposesIn(batch)),
+        fromMs: fromUs / 1000 - this.#startMs,
+        untilMs: untilUs / 1000 - this.#startMs,
+      })
+    },
   }
 
   #ask(request: Request): void {
@@ -220,7 +151,7 @@ export class Lane implements ShownLane {
       return
     }
     slots.open++
-    this.#submit(request, this.#policy, () => {
+    this.#submit(request, () => {
       this.record.answers.push({ request, atMs: this.#nowMs, tookMs: this.#nowMs - request.atMs })
       slots.open--
       const next = slots.queue.shift()
@@ -228,52 +159,57 @@ export class Lane implements ShownLane {
     })
   }
 
-  #submit({ client, kind, key }: Request, policy: ReadPolicy, onAnswer: () => void): void {
-    const { history, clients } = this.cluster
-    const value = String(history.operations)
+  #submit(request: Request, onAnswer: () => void): void {
+    const { history } = this
+    const { cluster, clients } = this.#testbed
+    const { client, kind, key } = request
+    const value = String(history.operations).padEnd(MACHINES.valueBytes, '.')
     const { input, command } = askedOf(kind === 'read' ? { type: 'get', key } : { type: 'put', key, value })
-    const id = history.invoke(`request ${value}`, input)
+    const id = history.invoke(`request ${history.operations}`, input)
     const waiter: Waiter = {
       done: (result) => {
         history.ok(id, outputOf(input, result) ?? {})
         onAnswer()
       },
-      failed: (error) => this.cluster.fail('bug', error.message),
+      failed: ({ code, outcome, message }) => {
+        if (kind === 'read' || outcome === 'definite') return cluster.fail('bug', message)
+        // Without a leader, the client does not repeat a write whose member has died. The application then
+        // makes a new write.
+        history.info(id, code)
+        this.#submit(request, onAnswer)
+      },
     }
-    const common = {
-      destination: { type: 'slot', slot: slotOf(key as Key) },
-      timeoutMs: TIMEOUT_MS,
-      bytes: 64,
-    } as const
+    const destination = { type: 'slot', slot: slotOf(key as Key) } as const
+    const usual = clients[client]?.policy ?? 'spread'
+    // During the warm-up, a client that seeks the fastest replica tries all of them.
+    const policy = this.#startMs === null && usual === 'nearest' ? 'spread' : usual
+    const common = { destination, policy, timeoutMs: TIMEOUT_MS, bytes: MACHINES.valueBytes }
     clients[client]?.submit(
       command.type === 'get'
-        ? { ...common, type: 'read', command, consistency: { type: 'strong' }, policy }
+        ? { ...common, type: 'read', command, consistency: { type: 'strong' } }
         : { ...common, type: 'write', command: command as WriteCommand },
       waiter,
     )
   }
 }
 
-interface Content {
-  readonly purpose: Purpose
-  readonly values: number
+const CLIENT_PURPOSES: Readonly<Record<string, Purpose>> = {
+  read: 'read',
+  'read-reply': 'read',
+  write: 'write',
+  'write-reply': 'write',
 }
 
-const CLIENT_CONTENTS: Readonly<Record<string, Content>> = {
-  read: { purpose: 'read', values: 0 },
-  'read-reply': { purpose: 'read', values: 1 },
-  write: { purpose: 'write', values: 1 },
-  'write-reply': { purpose: 'write', values: 0 },
-}
-
-function contentsOf(batch: Batch): Content[] {
-  if (batch.type !== 'chain')
-    return batch.messages.map(({ type }) => CLIENT_CONTENTS[type] ?? { purpose: 'other', values: 0 })
-  // Probes serve the manager, and are the same in all protocols. So they are no part of the race.
+/** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */
+function purposesIn(batch: Batch): Purpose[] {
+  if (batch.type !== 'chain') return batch.messages.map(({ type }) => CLIENT_PURPOSES[type] ?? 'other')
+  // Probes serve the manager, and are the same in all protocols. So they are not shown.
   const items = batch.items.filter(({ message }) => !isProbe(message))
   return items.map(({ message }) => {
-    const appended = message.type === 'append' ? message.entries.length : 0
-    const values = message.type === 'encoded' ? raftEntryCount(message.payload) : appended
-    return { purpose: values > 0 ? 'write' : 'other', values }
+    if (message.type === 'append') return message.entries.length > 0 ? 'write' : 'other'
+    return message.type === 'encoded' && message.payload.length >= MACHINES.valueBytes ? 'write' : 'other'
   })
 }
+
+const chiefOf = (purposes: readonly Purpose[]): Purpose =>
+  purposes.find((each) => each !== 'other') ?? 'other'

@@ -85,11 +85,12 @@ function roleOf({ lane, nowMs, view: { members } }: Moment, replica: number): st
   const { first } = PROTOCOLS[lane.protocol]
   if (crash !== null && crash.atMs <= nowMs && indexOfPosition(crash.position, conditions) === replica)
     return 'dead'
-  if (members[0] === replica) return first
+  if (first !== null && members[0] === replica) return first
   if (first === 'head' && members.at(-1) === replica) return 'tail'
   if (members.length > 0 && !members.includes(replica)) return 'out'
   if (slowness > 1 && indexOfPosition(slow, conditions) === replica) return 'slow'
-  return conditions.replicas > 3 ? '' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
+  if (conditions.replicas > 3) return ''
+  return first === null ? 'member' : { head: 'middle', leader: 'follower', primary: 'backup' }[first]
 }
 
 /** Draws a replica as a box, which is filled in proportion to its load in the last second. */

@@ -1,7 +1,8 @@
-import { LANES_MAX, LANES_MIN, PROTOCOL_NAMES, SLIDERS } from '../../race/changes.ts'
+import { LANES_MAX, LANES_MIN, SLIDERS } from '../../race/changes.ts'
 import {
   type Conditions,
   POSITIONS,
+  PROTOCOL_NAMES,
   PROTOCOLS,
   type ProtocolName,
   type ReplicaPosition,

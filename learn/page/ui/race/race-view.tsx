@@ -92,10 +92,11 @@ function Rules() {
       and the clients run the store’s real code on simulated machines. A message travels for{' '}
       {MACHINES.delayMs} ms, and a disk sync takes {MACHINES.syncMs} ms. A replica works for{' '}
       {MACHINES.messageMs} ms on each message that it sends or receives, and for {MACHINES.valueMs} ms on each
-      value in it. Reads are blue, writes are orange, and acknowledgements, heartbeats and queries between
-      replicas are grey. The two ovals are the clients A and B, each with its latest answer. Half of the
-      requests took at most the median, and 99 % took at most p99. A request without an answer counts once it
-      has waited longer than any answer took. Green marks the best time, and those close to it.
+      value in it. Reads are blue. Writes, and all values between replicas, are orange. Acknowledgements,
+      heartbeats and queries between replicas are grey. The two ovals are the clients A and B, each with its
+      latest answer. Half of the requests took at most the median, and 99 % took at most p99. A request
+      without an answer counts once it has waited longer than any answer took. Green marks the best time, and
+      those close to it.
     </p>
   )
 }

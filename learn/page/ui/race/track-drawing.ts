@@ -2,7 +2,7 @@
  * Draws the animated parts of the side-by-side comparison of protocols: the messages between the processes,
  * and the chart of latencies over time.
  */
-import { lengthMsOf, PROTOCOLS } from '../../race/conditions.ts'
+import { lengthMsOf, PROTOCOLS, type ProtocolName } from '../../race/conditions.ts'
 import type { Flight, Purpose, ShownLane } from '../../race/record.ts'
 import { type Curve, type Point, pointOn } from '../figure/geometry.ts'
 
@@ -34,7 +34,6 @@ export function drawMessages(sheet: Sheet, lane: ShownLane, nowMs: number): void
   const { pen, colours, em } = sheet
   const { conditions, protocol } = lane
   const { members, flying } = lane.trafficAt(nowMs)
-  const isChain = PROTOCOLS[protocol].first === 'head'
   const trace = ({ from, bend, to }: Curve) => {
     pen.beginPath()
     pen.moveTo(from.x, from.y)
@@ -44,8 +43,9 @@ export function drawMessages(sheet: Sheet, lane: ShownLane, nowMs: number): void
   pen.clearRect(0, 0, sheet.width, sheet.height)
   pen.strokeStyle = colours.line
   pen.lineWidth = em / 9
-  for (const [i, to] of members.slice(1).entries())
-    trace(wayOf(sheet, { from: members[isChain ? i : 0] ?? 0, to }, conditions.replicas))
+  for (const [i, to] of members.entries())
+    for (const from of sendersAmong(members.slice(0, i), protocol))
+      trace(wayOf(sheet, { from, to }, conditions.replicas))
   pen.lineWidth = em / 24
   for (const flight of flying) {
     const way = wayOf(sheet, flight, conditions.replicas)
@@ -53,6 +53,13 @@ export function drawMessages(sheet: Sheet, lane: ShownLane, nowMs: number): void
     trace(way)
     mark(sheet, pointOn(way, t), flight.purpose, em * (flight.purpose === 'other' ? 0.2 : 0.36))
   }
+}
+
+/** Returns those of the members before a replica that send it values. */
+function sendersAmong(earlier: readonly number[], protocol: ProtocolName): readonly number[] {
+  const { first } = PROTOCOLS[protocol]
+  if (first === null) return earlier
+  return first === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
 }
 
 /** Returns the path of a message: an arc between two replicas, and otherwise a line. */
