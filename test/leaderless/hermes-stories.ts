@@ -160,7 +160,7 @@ export const HERMES_STORIES: Stories = {
     dropN3(group)
     group.settle()
     group.put('n2', 2)
-    joinN3(group, ({ to }) => to === 'n1', group.names)
+    joinN3(group, ({ from, to }) => from === 'n1' || to === 'n1') // so n2 cannot send its INV
     group.get('n3') // finds 2, which n1 does not have
     group.get('n1') // finds 1
   }),
