@@ -90,7 +90,7 @@ class Sheet implements Block {
     this.height += height
   }
 
-  write(words: string, attributes = {}, width = INNER * 1.08): void {
+  write(words: string, attributes = {}, width = INNER * 1.04): void {
     if (words === '') return
     const lines = wrapped(words, width)
     const parts = lines.map((one, i) => text([0, 12 + i * LINE], one, attributes))
@@ -114,7 +114,7 @@ function legend(lines: Panel['lines']): Block {
   let [x, y] = [0, 14]
   const parts = lines.flatMap(({ contender, look }) => {
     const label = labelOf(contender)
-    const width = 44 + label.length * CHARACTER
+    const width = 56 + label.length * CHARACTER
     if (x + width > INNER) [x, y] = [0, y + LINE + 2]
     const left = x
     x += width
