@@ -134,11 +134,12 @@ function report(results: Results, { name, out }: { name: string; out: string }):
   )
 }
 
-const compactTable = (head: readonly string[], rows: readonly (readonly string[])[]) =>
-  table(head, rows)
-    .split('\n')
-    .filter((line, i) => i === 2 || !line.startsWith('├'))
-    .join('\n')
+/** Formats a table without lines between its rows. A long cell continues in the next row. */
+function compactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const folded = rows.map((row) => row.map((cell) => cell.replace(/(?=.{61})(.{1,60}) /g, '$1\n')))
+  const lines = table(head, folded).split('\n')
+  return lines.filter((line, i) => i === 2 || !line.startsWith('├')).join('\n')
+}
 
 /** Makes the reports of earlier runs again. @throws {UsageError} a file has no valid results. */
 export async function redraw(paths: readonly string[], out: string): Promise<void> {

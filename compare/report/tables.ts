@@ -121,11 +121,12 @@ export function systemsTable({ results, contenders }: Analysis): Table {
   const rows = contenders.flatMap(({ name, title, isLinearizable }) => {
     const record = results.systems.find(({ id }) => id === name)
     if (record === undefined) return []
-    return [[title, record.version, isLinearizable ? 'yes' : 'no', record.durability]]
+    const { version, year, reads = isLinearizable ? 'linearizable' : 'not linearizable', durability } = record
+    return [[title, year === undefined ? version : `${version} (${year})`, reads, durability]]
   })
   return {
     title: 'Systems',
-    head: ['system', 'version', 'linearizable reads', 'an acknowledged write'],
+    head: ['system', 'version', 'reads', 'writes'],
     rows,
   }
 }
