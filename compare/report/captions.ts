@@ -16,7 +16,7 @@ export const labelOf = ({ title, isLinearizable }: Contender): string =>
 const ROUTES: Readonly<Record<Point['route'], string>> = {
   spread: '',
   nearest: 'clients ask the nearest replica',
-  own: 'each replica has its own client',
+  own: 'client1 asks n1, and so on',
 }
 
 /** Lists the conditions that all points of a case share. */
