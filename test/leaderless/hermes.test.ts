@@ -140,3 +140,15 @@ test('a new member copies in bounded pages while writes go on, and keeps tombsto
   expect(storeOf('n3')).toEqual(storeOf('n1'))
   expect(group.core('n3').keys.size).toBe(0)
 })
+
+test('a member that an operator resets the group to serves at once, although its copy is incomplete', () => {
+  const group = new HermesGroup(['n1', 'n2'])
+  group.configure('n1', group.names)
+  group.configure('n1 n2*')
+  group.configure('n2', ['n2'])
+  group.sync('n2')
+  const put = group.put('n2', 1)
+  group.sync('n2')
+  expect(group.resultOf(put)?.type).toBe('written')
+  expect(group.core('n2').lastReport?.state).toBe('member')
+})

@@ -41,8 +41,10 @@ function takePart(state: Hermes, before: ChainConfig | null, config: ChainConfig
     retire(state, 'joins anew', out)
     beginCopy(state)
   } else if (state.phase === 'copied') state.phase = 'serving'
-  else if (state.phase === 'copying') retire(state, 'has not copied the store', out)
-  else if (state.phase === 'out' && mayServeOwnStore(state, config)) {
+  else if (state.phase !== 'serving') {
+    // Only an operator's reset makes a member serve while it copies. It then serves the part that it has.
+    retire(state, 'ends its copy', out)
+    if (!mayServeOwnStore(state, config)) return
     state.phase = 'serving'
     state.registers.setMemberEpoch(config.epoch)
     state.readyAt = state.registers.syncPoint
