@@ -58,7 +58,9 @@ export class AbdHost extends RegisterHost<AbdMessage> {
 
   get status(): ReplicaStatus {
     const { abd, config } = this
-    const serving = abd?.refusal === null
+    // The first record is the mark on the disk. A member that restarts before it is synced can never serve,
+    // so the group must not look complete until then.
+    const serving = abd?.refusal === null && this.registers.durable > 0
     return {
       chain: this.chain,
       role: serving ? 'member' : 'none',

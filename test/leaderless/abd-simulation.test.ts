@@ -3,7 +3,8 @@ import { simulate } from '../../sim/simulate.ts'
 
 const TIMEOUT_MS = 300_000
 
-test.each([1, 2, 3])(
+// In the last seed, the power fails as soon as the groups serve.
+test.each([1, 3, 3610000100])(
   'seed %i of abd is linearizable, and keeps SyncedAtMajority and OneValuePerTag',
   { timeout: TIMEOUT_MS },
   async (seed) => expect((await simulate({ seed, replication: 'abd' })).failure).toBeNull(),
