@@ -5,7 +5,7 @@
 import type { Point } from '../experiment/experiment.ts'
 
 /** A slice may end when it has this many requests. */
-const REQUESTS = 2000
+const REQUESTS = 1000
 /** A client with many requests in flight reads from one replica for 20 ms, so a slice is longer than that. */
 const SLICE_MS_MIN = 40
 /** A slice lasts for at least this many delays of its slowest link. */

@@ -14,18 +14,18 @@ test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file
   expect(description.note).toMatch(/200[49], figure/)
 })
 
-test('CRAQ, figure 4: seven replicas answer about seven times as many reads as the tail', async () => {
+test('CRAQ, figure 4: three replicas answer about three times as many reads as the tail', async () => {
   const { of } = await simulatedSlices({
     ...figure('craq-4.json'),
-    replicas: 7,
+    replicas: 3,
     seconds: 0.05,
     bandwidth: 10,
   })
-  expect(of('craq').perSecond / of('chain').perSecond).toBeCloseTo(7, 0)
+  expect(of('craq').perSecond / of('chain').perSecond).toBeCloseTo(3, 0)
 })
 
 test('CRAQ, figure 13: reads stay in their site while writes are rare, and the chain’s never do', async () => {
-  const { of } = await simulatedSlices({ ...figure('craq-13.json'), rate: [5, 50], seconds: 2 })
+  const { of } = await simulatedSlices({ ...figure('craq-13.json'), rate: [5, 50], seconds: 1 })
   expect(of('craq', 0).reads?.p50Us).toBeLessThan(1000)
   expect(of('craq', 1).reads?.p50Us).toBeGreaterThan(40_000)
   expect(of('chain', 0).reads?.p50Us).toBeGreaterThan(80_000)

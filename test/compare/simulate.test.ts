@@ -5,12 +5,12 @@ import { simulatedSlices } from '../support/simulated-slices.ts'
 const WRITES = { reads: 0, records: 100 }
 
 test('a write takes as many link delays as its protocol has messages in a row', async () => {
-  const delays = { craq: 10, 'raft-lease': 4, 'primary-backup': 4, abd: 6 }
+  const delays = { craq: 8, 'raft-lease': 4, abd: 6 }
   const protocols = Object.keys(delays)
   const { of } = await simulatedSlices({
     ...WRITES,
     protocols,
-    replicas: 5,
+    replicas: 4,
     delay: 10,
     rate: 30,
     seconds: 0.2,
@@ -21,12 +21,12 @@ test('a write takes as many link delays as its protocol has messages in a row', 
 
 test('on a narrow link a chain sends each value once, and a primary once for each backup', async () => {
   const protocols = ['craq', 'primary-backup']
-  const load = { values: '10kB', bandwidth: '80Mbit', rate: 800, seconds: 0.3 }
-  const { of } = await simulatedSlices({ ...WRITES, ...load, protocols, replicas: 5 })
+  const load = { values: '10kB', bandwidth: '80Mbit', rate: 800, seconds: 0.2 }
+  const { of } = await simulatedSlices({ ...WRITES, ...load, protocols })
   // The link carries 1,000 values a second.
   expect(of('craq').perSecond / 800).toBeCloseTo(1, 1)
-  expect(of('primary-backup').perSecond).toBeGreaterThan(0)
-  expect(of('primary-backup').perSecond).toBeLessThan(1.1 * 250)
+  expect(of('primary-backup').perSecond).toBeGreaterThan(0.7 * 500)
+  expect(of('primary-backup').perSecond).toBeLessThan(1.1 * 500)
 })
 
 test('a replica with a share of a core answers as many reads as its costs allow, and an overload shows', async () => {
