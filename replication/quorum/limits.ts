@@ -30,6 +30,8 @@ export const TIMING_LIMITS = {
   /** An election timeout is drawn between the time of silence and this multiple of it (Raft §5.2). */
   electionSpread: 1.5,
   firstElectionMsMax: 500,
+  /** So many elections after a leader's death are as quick as the first. Slow disks may need the later ones. */
+  quickTerms: 3,
   /** The heartbeat is that of a chain, unless the time of silence is too short for it. */
   heartbeatMsMax: 100,
   heartbeatsPerTimeout: 5,

@@ -20,6 +20,8 @@ export class Pacemaker {
   readonly #firstTerm: number
   /** The ticks of the clock that have been passed to the core, or skipped. */
   #ticks: number
+  /** The term of the last leader whose process was found to have ended. */
+  #deathTerm = Number.NEGATIVE_INFINITY
   #isLeaderIdle = false
   #isSaturated = false
   /** The transport's count of the bytes from the leader, as of the last tick. */
@@ -47,7 +49,7 @@ export class Pacemaker {
     this.timing = this.#presentTiming()
     this.#isSaturated = this.#carriesBulk(this.#raftHost.raft)
     this.catchUp(nowMs)
-    this.checkLeader()
+    this.checkLeader(nowMs)
   }
 
   /** Passes the ticks that are due by the clock. The server's timer is coarser, and may be early or late. */
@@ -58,6 +60,7 @@ export class Pacemaker {
     const { raft } = this.#raftHost
     const situation: Situation = {
       isNew: this.leaderHeardAtMs === null && raft.term === this.#firstTerm,
+      isLeaderDead: raft.leader === null && raft.term <= this.#deathTerm + LIMITS.quickTerms,
       isLeaderIdle: this.#isLeaderIdle && raft.role.type === 'follower' && raft.leader !== null,
       isSaturated: this.#isSaturated,
     }
@@ -70,10 +73,14 @@ export class Pacemaker {
   }
 
   /** Begins an election at once if nobody listens at the leader's address. A chain has the same evidence. */
-  checkLeader(): void {
-    const { leader, role } = this.#raftHost.raft
-    if (role.type === 'follower' && leader !== null && this.#server.health.refuses(asServerId(leader)))
-      this.#raftHost.step({ type: 'member-gone', member: leader })
+  checkLeader(nowMs: Millis): void {
+    const { leader, role, term } = this.#raftHost.raft
+    if (role.type !== 'follower' || leader === null || !this.#server.health.refuses(asServerId(leader)))
+      return
+    // Followers stand in turns, counted in ticks. Overdue ticks would make all of them stand at once.
+    this.catchUp(nowMs)
+    this.#deathTerm = term
+    this.#raftHost.step({ type: 'member-gone', member: leader })
   }
 
   /**

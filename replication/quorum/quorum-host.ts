@@ -278,7 +278,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'flush':
         return this.#onFlush()
       case 'peer-down':
-        return this.#stepped(() => this.#pacemaker?.checkLeader())
+        return this.#stepped(() => this.#pacemaker?.checkLeader(this.#nowMs))
       case 'lease':
       case 'session-lost':
       case 'incarnation':

@@ -9,6 +9,8 @@ import { TIMING_LIMITS as LIMITS, PROMISE_MS_MAX, RAFT_TICK_MS } from './limits.
 export interface Situation {
   /** The member has neither heard a leader nor seen an election since its start. */
   readonly isNew: boolean
+  /** The leader's process has ended, and the first elections after that have no winner yet. */
+  readonly isLeaderDead: boolean
   /** The leader has said that it is idle, so its heartbeats may be four times rarer. */
   readonly isLeaderIdle: boolean
   /** Heartbeats or their answers may wait behind bulk data. */
@@ -31,10 +33,11 @@ export class Timing {
   }
 
   /** Returns the shortest election timeout, in ticks. A leader resigns after this long without a majority. */
-  electionTicks({ isNew, isLeaderIdle, isSaturated }: Situation): number {
+  electionTicks({ isNew, isLeaderDead, isLeaderIdle, isSaturated }: Situation): number {
     let ms = this.silenceMs
-    // Pre-votes protect a leader that is alive, so the first election need not wait for a long timeout.
-    if (isNew) ms = Math.min(ms, LIMITS.firstElectionMsMax)
+    // Pre-votes protect a leader that is alive, so neither the first election nor a split vote after a death
+    // needs a long timeout.
+    if (isNew || isLeaderDead) ms = Math.min(ms, LIMITS.firstElectionMsMax)
     else if (isSaturated) ms = Math.max(ms, LIMITS.saturatedMs)
     else if (isLeaderIdle) ms = Math.max(ms, LIMITS.idleHeartbeats * this.heartbeatMs)
     return Math.ceil(ms / RAFT_TICK_MS)

@@ -41,6 +41,18 @@ describe('a quorum notices a failure when a chain does', () => {
     expect(await electionMs(world, leader)).toBeLessThan(msMax)
   })
 
+  test.each([0, 20, 40, 60, 80])(
+    'followers do not split the vote, whenever the leader dies: after %i ms',
+    async (ms) => {
+      const { world, leader } = await groupWithKey()
+      const term = leader.host.raft?.term ?? 0
+      await world.pass(ms)
+      world.server(leader.name).crash()
+      expect(await electionMs(world, leader)).toBeLessThan(100)
+      expect(leaderAmong(othersOf(world, leader))?.host.raft?.term).toBe(term + 1)
+    },
+  )
+
   test('an idle group rests and keeps its leader, and still notices silence', async () => {
     const { world, leader } = await groupWithKey()
     const term = leader.host.raft?.term
