@@ -99,7 +99,8 @@ async function run(experiment: Experiment, options: CompareOptions, signal: Abor
       await measure(experiment, { directory, recorder, signal, cluster })
     } else await simulate(experiment, { recorder, signal })
   } catch (error) {
-    if (!signal.aborted) throw error
+    if (!signal.aborted && slices.length === 0) throw error
+    if (!signal.aborted) recorder.problem({ contender: 'all', what: `the run ended early: ${error}` })
   } finally {
     progress.end()
     if (directory !== null) rmSync(directory, { recursive: true, force: true, maxRetries: 10 })

@@ -154,8 +154,10 @@ class StageRun {
 
   async #warmUp(): Promise<void> {
     const { warmUpMs } = this.#run.experiment
+    // A system that serves two sides must not get twice the warm-up.
+    const sharing = (side: LiveSide) => this.#sides.filter((one) => one.deployment === side.deployment).length
     const turns = this.#sides.flatMap((side) =>
-      warmUpLoads(side.points, warmUpMs).map((load, turn) => ({ side, load, turn })),
+      warmUpLoads(side.points, warmUpMs / sharing(side)).map((load, turn) => ({ side, load, turn })),
     )
     for (const { side, load } of turns.sort((a, b) => a.turn - b.turn)) {
       const [point] = side.points

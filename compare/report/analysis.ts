@@ -22,7 +22,10 @@ const KEEPS_UP = 0.93
 export interface Verdict {
   /** The best contender, and all that it does not beat by more than the noise. */
   readonly leaders: readonly Contender[]
-  /** How many times better the best contender is than the best of those that it beats; null if it beats none. */
+  /**
+   * How many times better the best contender is than the best of those that it beats. It is null if it beats
+   * none, and infinite if it beats only overloaded ones.
+   */
   readonly lead: number | null
 }
 
@@ -81,15 +84,17 @@ export class Analysis {
   verdict(one: Case, point: Point, metric: MetricName): Verdict | null {
     const noise = this.noise(one, point, metric)
     const sign = METRICS[metric].isHigherBetter ? -1 : 1
+    const isBehind = (contender: Contender) => isLatency(metric) && this.isOverloaded(point, contender)
     const [best, ...others] = this.contenders
       .flatMap((contender) => {
         const figure = this.figure(point, contender, metric)
         return figure === null ? [] : [{ contender, rank: sign * figure.median }]
       })
-      .sort((a, b) => a.rank - b.rank)
+      .sort((a, b) => Number(isBehind(a.contender)) - Number(isBehind(b.contender)) || a.rank - b.rank)
       .map(({ contender }) => contender)
     if (noise === null || best === undefined || others.length === 0) return null
     const leads = others.map((other) => {
+      if (isBehind(other)) return isBehind(best) ? null : Number.POSITIVE_INFINITY
       const ratios = ratiosOf(this.slicesOf(point, other), this.slicesOf(point, best), metric)
       const lead = spreadOf(ratios.map((ratio) => ratio ** sign))
       return lead !== null && lead.min > 1 && lead.median > noise ? lead.median : null
@@ -125,6 +130,8 @@ export class Analysis {
     return ratiosOf(this.slicesOf(point, 'control'), this.slicesOf(point, first), metric)
   }
 }
+
+const isLatency = (metric: MetricName) => metric !== 'throughput' && metric !== 'cpu'
 
 /** Divides each slice by the slice of the same round in `others`. */
 function ratiosOf(slices: readonly Slice[], others: readonly Slice[], metric: MetricName): number[] {

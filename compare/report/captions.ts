@@ -6,6 +6,7 @@ import type { Case, Point } from '../experiment/experiment.ts'
 import { faultText } from '../experiment/faults.ts'
 import { isPlain } from '../experiment/network.ts'
 import { PARAMETERS, type ParameterName, valuesOf } from '../experiment/parameters.ts'
+import { spreadOf } from '../statistics.ts'
 import { readShare } from '../workload/workloads.ts'
 import { type Analysis, CONTROL_TOLERANCE } from './analysis.ts'
 
@@ -78,7 +79,19 @@ export function controlOf(analysis: Analysis): string {
   const verdict = holds
     ? `The control holds (within ${tolerance})`
     : `THE CONTROL DOES NOT HOLD (not within ${tolerance})`
-  return `${verdict}: a second ${analysis.experiment.contenders[0]?.title} had ${ratioText(ratio.median)} of the first one’s throughput${range}.`
+  return `${verdict}: a second ${analysis.experiment.contenders[0]?.title} had ${ratioText(ratio.median)} of the first one’s throughput${range}${latencyControlOf(analysis)}.`
+}
+
+/** At a fixed rate, two systems that keep up have the same throughput. So their latencies say more. */
+function latencyControlOf(analysis: Analysis): string {
+  const ratios = analysis.experiment.cases.flatMap(({ show, points }) =>
+    show
+      .filter((metric) => metric !== 'throughput')
+      .flatMap((metric) => points.flatMap((point) => analysis.control(point, metric)?.median ?? [])),
+  )
+  const spread = spreadOf(ratios)
+  if (spread === null) return ''
+  return `, and ${ratioText(spread.median)} of its times (${ratioText(spread.min)} to ${ratioText(spread.max)})`
 }
 
 export const ratioText = (ratio: number): string => ratio.toFixed(2)

@@ -55,6 +55,10 @@ export function predict(question: Question, metric: MetricName): number | null {
   return metric.endsWith('median') && ms > 0 ? ms * 1000 : null
 }
 
+/** Whether the formulas of a case need constants from the measurement. They then predict only its shape. */
+export const isFitted = ({ varies, points }: Case): boolean =>
+  varies === 'rate' || points.some(({ cpuPercent }) => cpuPercent !== null)
+
 /** Whether writes must wait for a replica that fails. Null if the protocol has no formulas. */
 export function waitsFor(contender: Contender, { replica }: Fault): boolean | null {
   const shape = known(contender)?.shape

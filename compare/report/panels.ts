@@ -10,7 +10,7 @@ import { PARAMETERS } from '../experiment/parameters.ts'
 import { type Spread, spreadOf } from '../statistics.ts'
 import type { Analysis } from './analysis.ts'
 import { labelOf } from './captions.ts'
-import { predict } from './formulas.ts'
+import { isFitted, predict } from './formulas.ts'
 import { METRICS } from './metrics.ts'
 import { parameterScale, type Scale, valueScale } from './scale.ts'
 import {
@@ -51,6 +51,8 @@ const CONTROL = { fill: DIM, 'fill-opacity': 0.22 }
 const KEYS = {
   control: 'Grey: the spread of the control, inside which no winner is named.',
   formula: '×: what the formula predicts.',
+  fitted: '×: the formula, with its constants taken from this run.',
+  failed: 'Hollow mark: some requests failed.',
   published: '×: the number in the paper.',
   overloaded: 'Hollow mark: the system did not keep up with the rate.',
 }
@@ -71,6 +73,7 @@ export function drawPanel(panel: Panel, options: { width: number; alike: readonl
 interface Sample {
   readonly x: number
   readonly figure: Spread
+  readonly hasErrors: boolean
 }
 
 const samplesOf = ({ analysis, one, metric }: Panel, contender: Contender) =>
@@ -91,6 +94,11 @@ function expectationsOf({ analysis, one, metric }: Panel, contender: Contender):
     const predicted = predict({ analysis, one, point, contender }, metric)
     return predicted === null ? [] : [[point.x ?? 0, predicted]]
   })
+}
+
+function expectationKeyOf({ analysis, one }: Panel): string {
+  if (analysis.experiment.description.published !== undefined) return KEYS.published
+  return isFitted(one) ? KEYS.fitted : KEYS.formula
 }
 
 function sweep(panel: Panel, { width, alike }: { width: number; alike: readonly Panel[] }): Drawing {
@@ -116,8 +124,7 @@ function sweep(panel: Panel, { width, alike }: { width: number; alike: readonly 
     ]
     const samples = samplesOf(panel, contender)
     const expected = expectationsOf(panel, contender).map((position) => cross(at(...position), look.colour))
-    if (expected.length > 0)
-      keys.add(analysis.experiment.description.published === undefined ? KEYS.formula : KEYS.published)
+    if (expected.length > 0) keys.add(expectationKeyOf(panel))
     const marks = samples.flatMap(({ point, x: value, figure }) => {
       const noise =
         contender === analysis.experiment.contenders[0] ? analysis.noise(one, point, metric) : null
@@ -148,7 +155,9 @@ function timelineOf({ analysis, one, metric }: Panel, contender: Contender): Sam
   return [...new Set(intervals.map(({ atMs }) => atMs))].flatMap((atMs) => {
     const same = intervals.filter((interval) => interval.atMs === atMs)
     const figure = spreadOf(same.flatMap((interval) => METRICS[metric].during?.(interval) ?? []))
-    return figure === null ? [] : [{ x: atMs / 1000, figure }]
+    return figure === null
+      ? []
+      : [{ x: atMs / 1000, figure, hasErrors: same.some(({ errors }) => errors > 0) }]
   })
 }
 
@@ -167,7 +176,10 @@ function timeline(panel: Panel, point: Point, options: { width: number; alike: r
     return [
       area([...edge('max'), ...edge('min').reverse()], look.colour, { 'fill-opacity': 0.1 }),
       line(edge('median'), look.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
-      ...edge('median').flatMap((position, k) => (k % lines.length === i ? [mark(position, look)] : [])),
+      ...edge('median').flatMap((position, k) => {
+        const hasErrors = samples[k]?.hasErrors === true
+        return hasErrors || k % lines.length === i ? [mark(position, look, hasErrors)] : []
+      }),
     ]
   })
   const faults = point.faults.flatMap((fault, i) => {
@@ -186,7 +198,8 @@ function timeline(panel: Panel, point: Point, options: { width: number; alike: r
   })
   const title = 'time at which a request was due'
   const frame = axes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
-  return { parts: [...frame, ...faults, ...drawn], height: HEIGHT, keys: [] }
+  const hasErrors = lines.some(({ contender }) => timelineOf(panel, contender).some((one) => one.hasErrors))
+  return { parts: [...frame, ...faults, ...drawn], height: HEIGHT, keys: hasErrors ? [KEYS.failed] : [] }
 }
 
 function axes(options: {

@@ -82,8 +82,11 @@ function pointRows(analysis: Analysis, one: Case, point: Point): string[][] {
 function verdictText(analysis: Analysis, one: Case, point: Point, metric: MetricName): string {
   const verdict = analysis.verdict(one, point, metric)
   if (verdict === null) return 'too few samples'
-  if (verdict.lead === null) return 'none: within the noise'
-  return `${verdict.leaders.map(labelOf).join(' = ')}, by ${timesText(verdict.lead)}`
+  const { leaders, lead } = verdict
+  const areOverloaded = leaders.every((contender) => analysis.isOverloaded(point, contender))
+  if (lead === null) return areOverloaded ? 'none: all are overloaded' : 'none: within the noise'
+  const margin = Number.isFinite(lead) ? `, by ${timesText(lead)}` : '; the rest is overloaded'
+  return `${leaders.map(labelOf).join(' = ')}${margin}`
 }
 
 /** Lists what a reader must know before trusting a figure. */
@@ -93,9 +96,11 @@ function remarksOn(analysis: Analysis, point: Point, contender: Contender): stri
   const typical = (of: (slice: Slice) => number | null) => medianOf(slices.map((slice) => of(slice) ?? 0))
   const errors = slices.reduce((sum, slice) => sum + slice.errors, 0)
   const changed = slices.filter(({ events }) => events.length > 0).length
+  const starts = new Set(slices.map(({ start }) => start)).size
   const [fault] = point.faults
   const waits = fault === undefined ? null : waitsFor(contender, fault)
   return [
+    starts < analysis.experiment.starts ? `only ${starts} of ${analysis.experiment.starts} starts` : '',
     analysis.isOverloaded(point, contender) ? `overloaded at ${rateText(typical((s) => s.perSecond))}` : '',
     fault === undefined ? '' : `longest wait ${latencyText(typical((slice) => slice.all?.maxUs ?? null))}`,
     waits === null ? '' : `in theory, writes ${waits ? 'wait' : 'go on'}`,

@@ -74,6 +74,11 @@ describe('the winner', () => {
     expect(winnerOf({ craq: [100], control: [100], raft: [10] })).toBe('too few samples')
   })
 
+  test('has no factor against an overloaded system, whose latency shows only how long the slice was', () => {
+    const results = resultsOf({ rate: 100 }, { craq: [50, 50], control: [50, 50], raft: [100, 100] })
+    expect(reportOf(results, 'x').tables[0]?.rows.at(-1)?.[1]).toBe('Raft, ReadIndex; the rest is overloaded')
+  })
+
   test('can be a group, and warns of stale reads', () => {
     const rates = { craq: [100, 100], control: [95, 100], 'craq-eventual': [102, 102], raft: [51, 51] }
     expect(winnerOf(rates)).toBe('CRAQ, eventual reads (may be stale) = CRAQ, by 2.00×')
@@ -100,7 +105,7 @@ describe('a report', () => {
   })
 
   test('marks a system that falls behind the offered rate', () => {
-    const { tables, files } = reportOf(resultsOf({ rate: '100,200' }, { craq: [100, 100] }), 'x')
+    const { tables, files } = reportOf(resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }), 'x')
     expect(tables[0]?.rows.map((row) => row.at(-1))).toEqual(['', '', 'overloaded at 100/s', ''])
     expect(files['x.csv']).toContain('measured,,rate,200,craq,p99,microseconds,2000,2000,2000,,,,true\n')
   })
