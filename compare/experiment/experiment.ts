@@ -105,7 +105,7 @@ export function experimentOf(description: Description): Experiment {
     cases,
     points,
     starts: description.starts ?? (isSimulated ? 2 : 3),
-    rounds: description.rounds ?? (isSimulated ? 1 : 3),
+    rounds: description.rounds ?? (isSimulated ? 1 : 2),
     warmUpMs: (description.warmUp ?? 4) * 1000,
     seed: description.seed ?? 1,
     costs: isSimulated ? costsOf(description.costs) : null,
