@@ -7,6 +7,9 @@ const QUOTA_LEAD_IN_MS = 100
 /** A client's session takes 8,192 writes. */
 const WINDOW_MAX = 8000
 
+/** The first requests of a closed loop have all started after this time. */
+const START_MS_MAX = 2000
+
 /** Returns the load of one slice at a point. */
 export function loadOf(point: Point, seed: number): Load {
   const { workload, loop, network, replicas } = point
@@ -17,9 +20,25 @@ export function loadOf(point: Point, seed: number): Load {
   const hasTimeline = point.faults.length > 0
   const load = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, hasTimeline }
   // A closed loop without a timeline extends its lead-in by itself, until its first requests have ended.
-  if (loop.type === 'closed') return hasTimeline ? { ...load, leadInMs: leadInMs + travelMs } : load
+  if (loop.type === 'closed' && hasTimeline) return { ...load, leadInMs: leadInMs + travelMs }
+  if (loop.type === 'closed') return { ...load, startGapMs: startGapMsOf(point, loop.outstanding) }
   // The window must hold the requests that are only travelling, or it would limit the rate.
   const travelling = Math.ceil((loop.perSecond * travelMs) / 1000)
   const outstandingMax = Math.min(WINDOW_MAX, loop.outstandingMax + travelling)
   return { ...load, loop: { ...loop, outstandingMax }, leadInMs: leadInMs + travelMs }
+}
+
+/**
+ * Requests that start together travel as one batch, are answered together, and so stay together for ever. On
+ * narrow links, each hop must then receive the whole batch before the next one begins, and only one link works
+ * at a time. Independent clients do not march in step. So the first requests start one after the other, each
+ * when the value of the one before has passed the narrowest link.
+ */
+function startGapMsOf({ network, workload }: Point, outstanding: number): number {
+  const limits = [
+    ...Object.values(network.bandwidths),
+    ...network.links.flatMap((link) => link.megabits ?? []),
+  ]
+  const valueMs = (8 * workload.valueBytes) / (1000 * Math.min(...limits))
+  return Math.min(1.2 * valueMs, START_MS_MAX / outstanding)
 }

@@ -97,13 +97,13 @@ export class SliceLoad {
     if (loop.type === 'closed') this.#addSlots(loop.outstanding)
     else this.#addLanes(loop)
     const nowMs = this.#clock.now()
-    if (loop.type === 'closed') for (const slot of this.#slots) this.#issue(slot, this.#stream.next(), nowMs)
+    if (loop.type === 'closed') this.#issueFirst(nowMs)
     if (loop.type === 'open' || hasTimeline) {
       this.#tally.beginAt(nowMs + leadInMs)
       this.#clock.after(leadInMs, () => this.#begin())
       return
     }
-    // The first requests of a closed loop all start together, so the lead-in lasts until they have ended.
+    // The first requests of a closed loop find empty queues, so the lead-in lasts until they have ended.
     this.#clock.after(leadInMs, () => {
       if (this.#phase === 'drained') return
       this.#phase = 'first-answers'
@@ -149,10 +149,16 @@ export class SliceLoad {
   }
 
   #addSlots(outstanding: number): void {
-    const clients = this.#targets.length
-    for (const [i, target] of this.#targets.entries())
-      for (let slot = i; slot < outstanding; slot += clients) this.#newSlot(target, null)
+    for (let first = 0; first < outstanding; first += this.#targets.length)
+      for (const target of this.#targets.slice(0, outstanding - first)) this.#newSlot(target, null)
     this.#firstInFlight = outstanding
+  }
+
+  #issueFirst(nowMs: number): void {
+    const { startGapMs = 0 } = this.#load
+    for (const [i, slot] of this.#slots.entries())
+      if (i * startGapMs < 1) this.#issue(slot, this.#stream.next(), nowMs)
+      else this.#clock.after(i * startGapMs, () => this.#goOn(slot, this.#clock.now()))
   }
 
   #addLanes(loop: Loop & { type: 'open' }): void {

@@ -36,6 +36,8 @@ export interface Load {
   readonly loop: Loop
   /** How long the load runs at least before anything is counted. */
   readonly leadInMs: number
+  /** The time between the first requests of a closed loop. Default: they all start together. */
+  readonly startGapMs?: number
   readonly measureMs: number
   readonly seed: number
   /** Whether the figures include a timeline. The measurement then begins exactly after `leadInMs`. */

@@ -108,12 +108,12 @@ export class Deployment {
   }
 
   /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
-  async settle(): Promise<void> {
+  async settle({ stepMs = SETTLE_STEP_MS, msMax = SETTLE_MS_MAX } = {}): Promise<void> {
     const total = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
     const share = SETTLED_SHARE + HEARTBEAT_SHARE * this.#members.length
     let before = total()
-    for (const endMs = before.atMs + SETTLE_MS_MAX; before.us !== undefined && before.atMs < endMs; ) {
-      await sleep(SETTLE_STEP_MS)
+    for (const endMs = before.atMs + msMax; before.us !== undefined && before.atMs < endMs; ) {
+      await sleep(stepMs)
       const after = total()
       if ((after.us ?? 0) - before.us < share * 1000 * (after.atMs - before.atMs)) return
       before = after

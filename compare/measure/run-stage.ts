@@ -34,6 +34,7 @@ type LiveSide = Side & RunningSide
 const STARTS_AT_ONCE = 3
 /** The first slice at a point has a longer lead-in, in which the clients connect and learn the latencies. */
 const FIRST_LEAD_IN_MS = 100
+const AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
 
 /** @throws the signal's reason. A system that fails becomes a problem in the results. */
 export function runStage(run: Run, stage: Stage, progress: Progress): Promise<void> {
@@ -168,6 +169,8 @@ class StageRun {
         ),
       )
     }
+    // The servers go on compiling what the warm-up has shown them. That would slow the first slices down.
+    await Promise.all(this.#sides.map(({ deployment }) => deployment.settle(AFTER_WARM_UP)))
   }
 
   async #measureAt(point: Point): Promise<void> {

@@ -49,7 +49,7 @@ export function predict(question: Question, metric: MetricName): number | null {
   const protocol = known(question.contender)
   if (protocol === null || point.faults.length > 0 || point.chains > 1 || metric === 'cpu') return null
   if (metric === 'throughput') return throughputOf(question, protocol)
-  if (one.varies === 'rate') return queuedLatencyOf(question, metric)
+  if (one.varies === 'rate') return queuedLatencyOf(question, protocol, metric)
   const isRead = metric === 'read-median' || (metric === 'median' && readShare(point.workload) > 0.5)
   const ms = isRead ? readDelayMs(protocol, point) : writeDelayMs(protocol, point)
   return metric.endsWith('median') && ms > 0 ? ms * 1000 : null
@@ -191,17 +191,18 @@ function cpuLimit({ analysis, one, point }: Question, protocol: Known): number {
 
 /**
  * Treats the system as one queue (M/M/1), in which every percentile grows with 1 / (1 - load / capacity). The
- * latency at the lowest rate and the capacity are taken from the contender's own measurements.
+ * latency at the lowest rate is taken from the contender's own measurement. So is the capacity, unless the
+ * links set it.
  */
-function queuedLatencyOf({ analysis, one, point, contender }: Question, metric: MetricName): number | null {
+function queuedLatencyOf(question: Question, protocol: Known, metric: MetricName): number | null {
+  const { analysis, one, point, contender } = question
   const [lightest] = one.points
   const base = lightest && analysis.figure(lightest, contender, metric)?.median
-  if (base === undefined || !one.points.some((at) => analysis.isOverloaded(at, contender))) return null
-  const capacity = Math.max(
-    ...one.points.map((at) => analysis.figure(at, contender, 'throughput')?.median ?? 0),
-  )
+  const reached = one.points.map((at) => analysis.figure(at, contender, 'throughput')?.median ?? 0)
+  const ofLinks = bandwidthLimit(protocol, point)
+  const wasOverloaded = one.points.some((at) => analysis.isOverloaded(at, contender))
+  if (base === undefined || (ofLinks === Infinity && !wasOverloaded)) return null
+  const capacity = ofLinks === Infinity ? Math.max(...reached) : ofLinks
   const idleShare = (at: Point | undefined) => 1 - (at?.x ?? 0) / capacity
-  return analysis.isOverloaded(point, contender) || idleShare(point) < 0.05
-    ? null
-    : (base * idleShare(lightest)) / idleShare(point)
+  return idleShare(point) < 0.03 ? null : (base * idleShare(lightest)) / idleShare(point)
 }

@@ -21,7 +21,7 @@ const LOOK_EVERY_MS = 200
  * By default a store is written five seconds after a change. That would mostly fall into the slice of another
  * system. A batch that is full is still written at once, and so during the system's own slice.
  */
-const STORE_DELAY_MS = 60_000
+const STORE_DELAY_MS = 600_000
 
 export const DURABILITY: Readonly<Record<SystemOptions['durability'], { store: Durability; says: string }>> =
   {

@@ -49,6 +49,16 @@ function run(change: Partial<Load>, store: Store, clients = 1) {
   return { ...load.finish(), seen, endedMs: now(), firstError: load.firstError }
 }
 
+test('the first requests of a closed loop can start one after the other, and then stay apart', () => {
+  const sentMs: number[] = []
+  const store: Store = (_, nowMs) => {
+    sentMs.push(nowMs)
+    return { atMs: nowMs + 20 }
+  }
+  run({ loop: { type: 'closed', outstanding: 4 }, startGapMs: 5 }, store, 2)
+  expect(sentMs.slice(0, 7)).toEqual([0, 5, 10, 15, 20, 25, 30])
+})
+
 test('percentiles are right to 0.2 %', () => {
   const latencies = new LatencyHistogram()
   expect(latencies.summary()).toBeNull()
