@@ -14,7 +14,7 @@ export interface Step {
 const KINDS = ['start', 'warm-up', 'slice'] as const
 
 const REPORT_EVERY_MS = 1000
-/** The guesses count as if steps of this duration had confirmed them. */
+/** The first guesses have the same weight as measured steps of this total duration. */
 const TRUST_MS = 1000
 
 /** The start of a stage includes the writing of its first records. */

@@ -11,7 +11,7 @@ const MARGIN = 14
 const INNER = WIDTH - 2 * MARGIN
 const LINE = 16
 const BOLD = { fill: INK, 'font-weight': 'bold' }
-/** A chart has one line for each look, so that no two lines look alike. */
+/** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
 export const LINES_MAX = LOOKS.length
 
 /** Returns the pictures of an experiment as SVG. There are several only if one would have too many lines. */

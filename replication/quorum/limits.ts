@@ -18,7 +18,7 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   commandBytesMax: 16 * MiB,
   uncommittedEntriesMax: 65_536,
   uncommittedBytesMax: 256 * MiB,
-  // With small values, this lets the bytes decide, as they do in a chain.
+  // This is so high that the limit on bytes applies first even to small values, as in a chain.
   retainedEntriesMax: 524_288,
   snapshotRetryTicks: 40,
   readTicksMax: 80,
@@ -30,7 +30,7 @@ export const TIMING_LIMITS = {
   /** An election timeout is drawn between the time of silence and this multiple of it (Raft §5.2). */
   electionSpread: 1.5,
   firstElectionMsMax: 500,
-  /** So many elections after a leader's death are as quick as the first. Slow disks may need the later ones. */
+  /** How many elections after a leader's death have the short timeout. Slow disks may need a longer one. */
   quickTerms: 3,
   /** The heartbeat is that of a chain, unless the time of silence is too short for it. */
   heartbeatMsMax: 100,
@@ -45,7 +45,7 @@ export const TIMING_LIMITS = {
   /** Bulk data is this much that the leader has not committed, or that a follower receives in a tick. */
   bulkBytes: 128 * 1024,
   bulkBytesPerTick: 2 * 1024,
-  /** The usual promise, and the round trips that it lasts at least. Both are those of a chain's lease. */
+  /** The usual length of a promise, and its minimum in round trips. A chain's lease has the same. */
   promiseMs: 250,
   promiseRoundTrips: 4,
 } as const

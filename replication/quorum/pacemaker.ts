@@ -77,7 +77,7 @@ export class Pacemaker {
     const { leader, role, term } = this.#raftHost.raft
     if (role.type !== 'follower' || leader === null || !this.#server.health.refuses(asServerId(leader)))
       return
-    // Followers stand in turns, counted in ticks. Overdue ticks would make all of them stand at once.
+    // Followers become candidates some ticks apart. Overdue ticks would make all of them start at once.
     this.catchUp(nowMs)
     this.#deathTerm = term
     this.#raftHost.step({ type: 'member-gone', member: leader })

@@ -90,7 +90,7 @@ const emptyEntry = ({ epoch, seq }: Position): Entry => ({
 })
 
 function withTombstones(store: CleanStore, writes: readonly Write[]): readonly Write[] {
-  // Without parts in the store, no write can end a collection that has some. That saves a read of each key.
+  // If the store has no parts of collections, no write has to delete any. That saves a read of each key.
   if (!store.hasParts && !writes.some(isInternal)) return writes
   const tombstones = tombstonesFor(writes, (key) => store.get(key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]

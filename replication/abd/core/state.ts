@@ -120,7 +120,7 @@ export interface AbdOptions {
   readonly memberCount: number
   /** A number that no earlier process of this member has had. */
   readonly incarnation: number
-  /** Whether the group was formed with this very process, which therefore cannot have forgotten anything. */
+  /** Whether the group was formed with this process, which therefore cannot have forgotten anything. */
   readonly isFounder: boolean
   /** False gives `abd-no-write-back`, which is not linearizable. */
   readonly writesBack: boolean

@@ -38,7 +38,7 @@ export interface Update {
   readonly request: RequestId
   readonly command: WriteCommand
   readonly bytes: number
-  /** How many of its rounds were aborted. Only that of a read-modify-write (RMW) can be. */
+  /** How many of its rounds were aborted. Only a read-modify-write (RMW) can be aborted. */
   aborts: number
 }
 
