@@ -1,6 +1,6 @@
 /** The terminal side of `catenary compare`: it runs experiments, prints their tables and saves their files. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { CONTENDERS } from '../../compare/experiment/contenders.ts'
 import { type Description, parseDescription, withFlags } from '../../compare/experiment/description.ts'
 import { type Experiment, experimentOf } from '../../compare/experiment/experiment.ts'
@@ -94,7 +94,8 @@ async function run(experiment: Experiment, options: CompareOptions, signal: Abor
   try {
     if (experiment.costs === null) {
       mkdirSync(data, { recursive: true })
-      directory = mkdtempSync(join(data, 'data-'))
+      // The path is absolute, because other stores run in working directories of their own.
+      directory = mkdtempSync(resolve(data, 'data-'))
       machine = describeMachine(directory)
       await measure(experiment, { directory, recorder, signal, cluster })
     } else await simulate(experiment, { recorder, signal })

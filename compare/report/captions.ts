@@ -14,10 +14,10 @@ import { type Analysis, CONTROL_TOLERANCE } from './analysis.ts'
 export const labelOf = ({ title, isLinearizable }: Contender): string =>
   isLinearizable ? title : `${title} (may be stale)`
 
-const ROUTES: Readonly<Record<Point['route'], string>> = {
-  spread: '',
-  nearest: 'clients ask the nearest replica',
-  own: 'client1 asks n1, and so on',
+function routeText({ route, clients, replicas }: Point): string {
+  if (route !== 'own') return route === 'nearest' ? 'clients ask the nearest replicas' : ''
+  if (clients === 1 && replicas > 1) return 'the client asks n1'
+  return clients === replicas ? 'one client for each replica' : 'each client asks one replica'
 }
 
 /** Lists the conditions that all points of a case share. */
@@ -42,7 +42,7 @@ export function conditionsOf({ settings, varies, points }: Case): string[] {
     phrase('values', workload.valueBytes),
     loop.type === 'open' ? phrase('rate', loop.perSecond) : phrase('outstanding', loop.outstanding),
     given('clients'),
-    ROUTES[point.route],
+    routeText(point),
     given('delay'),
     given('bandwidth'),
     ...(settings.site ?? []).map((text) => `site ${text}`),

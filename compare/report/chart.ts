@@ -12,7 +12,8 @@ const INNER = WIDTH - 2 * MARGIN
 const LINE = 16
 const BOLD = { fill: INK, 'font-weight': 'bold' }
 /** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
-export const LINES_MAX = LOOKS.length
+const LINES_MAX = LOOKS.length
+const USUAL = ['craq', 'raft-lease', 'raft-followers', 'abd', 'hermes', 'primary-backup-local']
 
 /** Returns the pictures of an experiment as SVG. There are several only if one would have too many lines. */
 export function chartsOf(analysis: Analysis): string[] {
@@ -30,10 +31,7 @@ export function chartsOf(analysis: Analysis): string[] {
 
 function chartOf(analysis: Analysis, contenders: readonly Contender[]): string {
   const { description, cases } = analysis.experiment
-  const lines = contenders.flatMap((contender, i) => {
-    const look = LOOKS[i % LOOKS.length]
-    return look === undefined ? [] : [{ contender, look }]
-  })
+  const lines = linesOf(contenders)
   const panels = cases.flatMap((one) => one.show.map((metric): Panel => ({ analysis, one, metric, lines })))
   const lists = cases.map(conditionsOf)
   const shared = (lists[0] ?? []).filter((condition) => lists.every((list) => list.includes(condition)))
@@ -69,6 +67,17 @@ function chartOf(analysis: Analysis, contenders: readonly Contender[]): string {
     [WIDTH, sheet.height + 2 * MARGIN],
     [moved([MARGIN, MARGIN], sheet.parts)],
   )
+}
+
+/** Gives the usual protocols the same look in every chart, and the others those that are left. */
+function linesOf(contenders: readonly Contender[]): Panel['lines'] {
+  const usualOf = ({ name }: Contender) => LOOKS[USUAL.indexOf(name)]
+  const free = LOOKS.filter((look) => !contenders.some((contender) => usualOf(contender) === look))
+  // Only bars can have more contenders than there are looks, and each bar has its name beside it.
+  return contenders.flatMap((contender, i) => {
+    const look = usualOf(contender) ?? free.shift() ?? LOOKS[i % LOOKS.length]
+    return look === undefined ? [] : [{ contender, look }]
+  })
 }
 
 /** Whether two panels differ only in a number, so that they can share their vertical axis. */
