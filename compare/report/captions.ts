@@ -6,7 +6,7 @@ import type { Case, Point } from '../experiment/experiment.ts'
 import { faultText } from '../experiment/faults.ts'
 import { isPlain } from '../experiment/network.ts'
 import { PARAMETERS, type ParameterName, valuesOf } from '../experiment/parameters.ts'
-import { spreadOf } from '../statistics.ts'
+import { type Spread, spreadOf } from '../statistics.ts'
 import { readShare } from '../workload/workloads.ts'
 import { type Analysis, CONTROL_TOLERANCE } from './analysis.ts'
 
@@ -73,13 +73,11 @@ export function controlOf(analysis: Analysis): string {
   const ratio = analysis.controlThroughput
   if (ratio === null) return 'The control was not measured, so no winner is named.'
   const holds = Math.abs(ratio.median - 1) <= CONTROL_TOLERANCE
-  const range =
-    ratio.min === ratio.max ? '' : ` (single points: ${ratioText(ratio.min)} to ${ratioText(ratio.max)})`
   const tolerance = `${100 * CONTROL_TOLERANCE} %`
   const verdict = holds
     ? `The control holds (within ${tolerance})`
     : `THE CONTROL DOES NOT HOLD (not within ${tolerance})`
-  return `${verdict}: a second ${analysis.experiment.contenders[0]?.title} had ${ratioText(ratio.median)} of the first one’s throughput${range}${latencyControlOf(analysis)}.`
+  return `${verdict}: a second ${analysis.experiment.contenders[0]?.title} had ${ratioText(ratio.median)} of the first one’s throughput${rangeText(ratio)}${latencyControlOf(analysis)}.`
 }
 
 /** At a fixed rate, two systems that keep up have the same throughput. So their latencies say more. */
@@ -91,7 +89,10 @@ function latencyControlOf(analysis: Analysis): string {
   )
   const spread = spreadOf(ratios)
   if (spread === null) return ''
-  return `, and ${ratioText(spread.median)} of its times (${ratioText(spread.min)} to ${ratioText(spread.max)})`
+  return `, and ${ratioText(spread.median)} of its times${rangeText(spread)}`
 }
+
+const rangeText = ({ min, max }: Spread) =>
+  min === max ? '' : ` (single points: ${ratioText(min)} to ${ratioText(max)})`
 
 export const ratioText = (ratio: number): string => ratio.toFixed(2)

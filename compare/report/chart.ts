@@ -111,7 +111,9 @@ class Sheet implements Block {
 function headingOf({ one, metric }: Panel, shared: readonly string[], width: number): Block {
   const sheet = new Sheet()
   const { title, isHigherBetter } = METRICS[metric]
-  const own = conditionsOf(one).filter((condition) => !shared.includes(condition) && condition !== one.name)
+  const own = conditionsOf(one).filter(
+    (condition) => !shared.includes(condition) && condition.toLowerCase() !== one.name.toLowerCase(),
+  )
   sheet.height = 8
   sheet.write(one.name, BOLD, width - 30)
   sheet.write(`${title}, ${isHigherBetter ? 'higher' : 'lower'} is better`, { fill: INK }, width)
