@@ -25,7 +25,7 @@ describe('import edges', () => {
     ['sim', 'cli'],
     ['sim', 'compare'],
     ['compare', 'learn'],
-    ['learn', 'compare'],
+    ['learn', 'cli'],
     ['cli', 'test'],
     ['sim', 'scripts'],
     ['sim', 'nowhere'],
