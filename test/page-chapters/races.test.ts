@@ -249,8 +249,10 @@ test('the address holds all changes of the conditions, and nonsense in it change
 
 function encodeStills({ stops }: RaceScenario, lanes: readonly Lane[]): string {
   const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
+  // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
+  const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
   const lines = lanes.map((lane): StillsLine => {
-    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, Math.round(tookMs)]))
+    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
     return {
       protocol: lane.protocol,
       views: stops.map(({ atMs }) => lane.viewAt(atMs)),

@@ -14,7 +14,7 @@ export interface StillsLine {
   readonly protocol: ProtocolName
   /** The picture for each moment at which playback pauses. */
   readonly views: readonly View[]
-  /** The latency of each request in whole ms, for the chart. Null for a request without an answer. */
+  /** The latency of each request in ms, within 5 %, for the chart. Null for a request without an answer. */
   readonly timesMs: readonly (number | null)[]
 }
 

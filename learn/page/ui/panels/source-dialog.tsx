@@ -4,18 +4,14 @@ import { usePage } from '../run/page.ts'
 
 const ROOT = '../../../../'
 /**
- * The source files that captions refer to. They are bundled with the page, so that they are available
- * offline.
+ * The source files of the protocols that captions refer to. They are bundled with the page, so that they are
+ * available offline. The code of listeners and connections is left out, to keep the page small.
  */
 const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   [
     '../../../../chain/{link-downstream,link-upstream,read-path,write-path,configuration,step,snapshot-incoming,snapshot-outgoing}.ts',
     '../../../../coordinator/raft/{election,acceptance,replication,snapshot,read-index,step}.ts',
     '../../../../client/core/{tries,map-refresh}.ts',
-    '../../../../client/coordinator/session.ts',
-    '../../../../coordinator/zookeeper/client-connection.ts',
-    '../../../../server/clients/native-listener.ts',
-    '../../../../coordinator/process/member.ts',
   ],
   { query: '?raw', import: 'default', eager: true },
 )
