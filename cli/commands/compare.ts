@@ -58,7 +58,9 @@ const METHOD = grouped('Measurement:', {
   vary: text('The parameter of the horizontal axis, if two have several values'),
   show: text(`Figures, comma-separated: ${METRIC_NAMES.join(', ')}`),
   starts: number('How often each system is started anew. Default: 3, or 2 seeds in the simulator'),
-  rounds: number('Slices of each system at each point in one start. Default: 2, or 1 in the simulator'),
+  rounds: number(
+    'Slices of each system at each point in one start. Default: 1 to 5, fewer if there are many points',
+  ),
   seconds: number('Length of one slice. Default: 0.4, and longer with delays or faults'),
   'warm-up': number('Seconds for which each system works before it is measured. Default: 4'),
   seed: number('Seed of the workload and of the simulator. Default: 1'),

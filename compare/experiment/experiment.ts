@@ -80,6 +80,8 @@ const DEFAULT_DATA_BYTES = 10e6
 /** An open loop sends no more while this many requests are in flight. They still count as late. */
 const OUTSTANDING_MAX = 1000
 const SLICE_MS = 400
+const SLICES_IN_START = 40
+const ROUNDS_MAX = 5
 /** A slice lasts for at least this many delays of its slowest link. */
 const SLICE_DELAYS = 25
 /** By default the measurement goes on for this long after the last fault. */
@@ -105,12 +107,16 @@ export function experimentOf(description: Description): Experiment {
     cases,
     points,
     starts: description.starts ?? (isSimulated ? 2 : 3),
-    rounds: description.rounds ?? (isSimulated ? 1 : 2),
+    rounds: description.rounds ?? (isSimulated ? 1 : usualRounds(points.length * (contenders.length + 1))),
     warmUpMs: (description.warmUp ?? 4) * 1000,
     seed: description.seed ?? 1,
     costs: isSimulated ? costsOf(description.costs) : null,
   }
 }
+
+/** A small experiment gets more rounds, and a large one still ends within minutes. */
+const usualRounds = (slicesInRound: number) =>
+  Math.max(1, Math.min(ROUNDS_MAX, Math.floor(SLICES_IN_START / slicesInRound)))
 
 function contendersOf(names: readonly string[]): Contender[] {
   if (names.length === 0) throw new ExperimentError('protocols: the list is empty')
