@@ -21,7 +21,7 @@ export interface Results {
   readonly servers: readonly string[] | null
   readonly systems: readonly SystemRecord[]
   readonly slices: readonly Slice[]
-  /** What was not measured, and why. */
+  /** The reasons why something was not measured. */
   readonly problems: readonly Problem[]
 }
 
@@ -95,7 +95,7 @@ export interface Problem {
   readonly what: string
 }
 
-/** What a reader must know about a contender to judge its numbers. */
+/** The facts about a contender that a reader needs to interpret its numbers. */
 export interface SystemRecord {
   /** The name of the contender. */
   readonly id: string

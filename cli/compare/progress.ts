@@ -1,4 +1,6 @@
-/** Shows the progress of a comparison on standard error: a bar in a terminal, otherwise a line now and then. */
+/**
+ * Shows the progress of a comparison on standard error: a bar in a terminal, otherwise a line now and then.
+ */
 import cliProgress from 'cli-progress'
 import { note } from '../output.ts'
 

@@ -1,4 +1,6 @@
-/** The terminal side of `catenary compare`: it runs experiments, prints their tables and saves their files. */
+/**
+ * The terminal side of `catenary compare`: it runs experiments, prints their tables and saves their files.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CONTENDERS } from '../../compare/experiment/contenders.ts'

@@ -1,7 +1,7 @@
 import type { Millis } from '../../protocol/ids.ts'
 
 /**
- * What the client knows about its connection to a peer.
+ * The state of the client's connection to a peer.
  * - `none`: the peer has not answered since the connection last broke, or has never answered.
  * - `doubted`: it has answered on this connection, but not since it was last suspected.
  * - `good`: it has answered since then.

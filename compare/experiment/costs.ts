@@ -1,5 +1,5 @@
 /**
- * What work costs on the simulated machines. The costs are the same for every protocol, because they depend
+ * The costs of work on the simulated machines. The costs are the same for every protocol, because they depend
  * only on requests, messages and bytes. Each replica has one core. Clients and coordinators need no CPU time.
  */
 import * as v from 'valibot'

@@ -1,6 +1,6 @@
 /**
- * The description of an experiment: a JSON file, the flags of `catenary compare`, or both. A flag has the name
- * of its field. docs/EXPERIMENTS.md explains every field.
+ * The description of an experiment: a JSON file, the flags of `catenary compare`, or both. A flag has the
+ * name of its field. docs/EXPERIMENTS.md explains every field.
  */
 import * as v from 'valibot'
 import { anyObject, byName, type Parsed, parseOrThrow } from '../../protocol/json.ts'

@@ -1,4 +1,6 @@
-/** An experiment that cannot run as it is described. The message names the setting, and says what to change. */
+/**
+ * An experiment that cannot run as it is described. The message names the setting, and says what to change.
+ */
 export class ExperimentError extends Error {
   constructor(message: string) {
     super(message)

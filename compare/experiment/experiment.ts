@@ -75,7 +75,7 @@ const DEFAULT_PROTOCOLS = ['craq', 'raft-lease', 'abd']
 const POINTS_MAX = 200
 /** The keys and values of one replica may have this size. */
 const DATA_BYTES_MAX = 16e9
-/** By default there are fewer keys if their values would be larger than this together. */
+/** The default number of keys is lowered until all values together fit into this size. */
 const DEFAULT_DATA_BYTES = 10e6
 /** An open loop sends no more while this many requests are in flight. They still count as late. */
 const OUTSTANDING_MAX = 1000
@@ -84,7 +84,7 @@ const SLICES_IN_START = 40
 const ROUNDS_MAX = 5
 /** A slice lasts for at least this many delays of its slowest link. */
 const SLICE_DELAYS = 25
-/** By default the measurement goes on for this long after the last fault. */
+/** The default time for which a measurement goes on after the last fault. */
 const AFTER_FAULT_MS = 6000
 
 /** @throws {ExperimentError} a setting is invalid, or two settings contradict each other. */

@@ -30,9 +30,9 @@ export function loadOf(point: Point, seed: number): Load {
 
 /**
  * Requests that start together travel as one batch, are answered together, and so stay together for ever. On
- * narrow links, each hop must then receive the whole batch before the next one begins, and only one link works
- * at a time. Independent clients are not synchronized. So the first requests start one after the other, each
- * when the value of the one before has passed the narrowest link.
+ * narrow links, each hop must then receive the whole batch before the next one begins, and only one link
+ * works at a time. Independent clients are not synchronized. So the first requests start one after the other,
+ * each when the value of the one before has passed the narrowest link.
  */
 function startGapMsOf({ network, workload }: Point, outstanding: number): number {
   const limits = [

@@ -15,7 +15,7 @@ export interface Stage {
   readonly start: number
   /** The points in the order of their measurement. Only the last one can have faults. */
   readonly points: readonly Point[]
-  /** For each running system, the sides that use it. */
+  /** The sides that use each running system. */
   readonly clusters: readonly (readonly Side[])[]
 }
 

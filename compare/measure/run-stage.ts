@@ -16,7 +16,7 @@ import { type Progress, sliceStep, startStep, warmUpStep } from './progress.ts'
 import { type RunningSide, takeSlice } from './take-slice.ts'
 import { warmUpLoads } from './warm-up.ts'
 
-/** What all stages of a run share. */
+/** The settings and services that all stages of a run share. */
 export interface Run {
   readonly experiment: Experiment
   readonly directory: string

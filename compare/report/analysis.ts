@@ -64,8 +64,8 @@ export class Analysis {
 
   /**
    * Returns the factor by which two figures must differ to name a winner, or null if the control has too few
-   * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so the
-   * factor is at least that of the typical point of its case.
+   * samples to tell. It is the control's largest deviation at this point. A point can be quiet by luck, so
+   * the factor is at least that of the typical point of its case.
    */
   noise(one: Case, point: Point, metric: MetricName): number | null {
     const deviationAt = (at: Point) => {
@@ -144,8 +144,8 @@ function ratiosOf(slices: readonly Slice[], others: readonly Slice[], metric: Me
 }
 
 /**
- * Returns the median of each start, because the slices of one start share its luck. If there is only one start,
- * its slices are the samples.
+ * Returns the median of each start, because the slices of one start share its luck. If there is only one
+ * start, its slices are the samples.
  */
 function samplesOf(slices: readonly Slice[], read: (slice: Slice) => number | null): number[] {
   const byStart = new Map<number, number[]>()

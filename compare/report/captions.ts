@@ -80,7 +80,7 @@ export function controlOf(analysis: Analysis): string {
   return `${verdict}: a second ${analysis.experiment.contenders[0]?.title} had ${ratioText(ratio.median)} of the first one’s throughput${rangeText(ratio)}${latencyControlOf(analysis)}.`
 }
 
-/** At a fixed rate, two systems that keep up have the same throughput. So their latencies say more. */
+/** Compares the control's latencies, because at a fixed rate all systems that keep up have one throughput. */
 function latencyControlOf(analysis: Analysis): string {
   const ratios = analysis.experiment.cases.flatMap(({ show, points }) =>
     show

@@ -1,4 +1,6 @@
-/** Lays out the panels of an experiment as one picture, with a legend and a caption that says how it was made. */
+/**
+ * Lays out the panels of an experiment as one picture, with a legend and a caption that says how it was made.
+ */
 import type { Contender } from '../experiment/contenders.ts'
 import type { Analysis } from './analysis.ts'
 import { conditionsOf, controlOf, labelOf, originOf } from './captions.ts'

@@ -1,7 +1,7 @@
 /**
- * What the textbook formulas predict for a point. docs/guide/chain-or-quorum.md derives them. They count only
- * the delays on the path of a request, and the work of the busiest replica. So they are limits that a system
- * can approach, and the distance from a measurement is the cost of everything else.
+ * The predictions of the textbook formulas for a point. docs/guide/chain-or-quorum.md derives them. They
+ * count only the delays on the path of a request, and the work of the busiest replica. So they are limits
+ * that a system can approach, and the distance from a measurement is the cost of everything else.
  */
 import type { Contender, OurContender } from '../experiment/contenders.ts'
 import type { Case, Point } from '../experiment/experiment.ts'

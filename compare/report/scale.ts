@@ -12,7 +12,10 @@ const TICKS_MAX = 6
 
 const between = ([from, to]: Span, share: number) => from + share * (to - from)
 
-/** Returns a scale that begins at zero, or a logarithmic one if the values differ by more than `logFrom` times. */
+/**
+ * Returns a scale that begins at zero, or a logarithmic one if the values differ by more than `logFrom`
+ * times.
+ */
 export function valueScale(values: readonly number[], span: Span, logFrom = 25): Scale {
   const positive = values.filter((value) => value > 0 && Number.isFinite(value))
   const [low, high] = [Math.min(...positive), Math.max(...positive, 0)]
@@ -40,8 +43,8 @@ function logarithmic([low, high]: readonly [number, number], span: Span): Scale 
 }
 
 /**
- * Returns a scale with a tick at each of the values, which are in ascending order. If they differ widely, it is
- * logarithmic, or, if one of them is zero, has equal distances between them.
+ * Returns a scale with a tick at each of the values, which are in ascending order. If they differ widely, it
+ * is logarithmic, or, if one of them is zero, has equal distances between them.
  */
 export function parameterScale(values: readonly number[], span: Span): Scale {
   const [low = 0, high = 1] = [values[0], values.at(-1)]

@@ -1,4 +1,6 @@
-/** Charges the costs of an experiment to a simulated cluster, and sends its messages over the narrow links. */
+/**
+ * Charges the costs of an experiment to a simulated cluster, and sends its messages over the narrow links.
+ */
 import type { Batch } from '../../protocol/codec/batch.ts'
 import { encodeChainPayloads } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientPayloads, encodeServerPayloads } from '../../protocol/codec/client-codec.ts'

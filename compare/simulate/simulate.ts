@@ -25,8 +25,8 @@ const YIELD_MS = 50
 const RECORDS_MAX = { count: 100_000, bytes: 100e6 }
 
 /**
- * Measures every contender, and the control, at every point. A contender that fails at a point is recorded as a
- * problem, and the run goes on.
+ * Measures every contender, and the control, at every point. A contender that fails at a point is recorded as
+ * a problem, and the run goes on.
  *
  * @throws the signal's reason, if it is aborted.
  */

@@ -34,7 +34,9 @@ export class SimulatedRun {
   readonly #clock: LoadClock
   readonly #streams = new Map<string, OperationStream>()
 
-  /** @param onStep - is told how much of the present slice is done, from 0 to 1. It may throw to end the run. */
+  /**
+   * @param onStep - is told how much of the present slice is done, from 0 to 1. It may throw to end the run.
+   */
   constructor(options: TestbedOptions, onStep: (share: number) => Promise<void>) {
     const testbed = new Testbed(options)
     this.#options = options

@@ -1,6 +1,6 @@
 /**
- * One contender at one point of an experiment: the real servers and clients on simulated machines. It also runs
- * in a browser.
+ * One contender at one point of an experiment: the real servers and clients on simulated machines. It also
+ * runs in a browser.
  */
 import type { ReadPolicy } from '../../client/core/events.ts'
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
@@ -106,8 +106,8 @@ export class Testbed {
   }
 
   /**
-   * Starts the cluster, names its replicas, and starts the clients. Until `applyConditions`, work costs no CPU
-   * time and no link is delayed or narrowed, so that keys can be loaded quickly.
+   * Starts the cluster, names its replicas, and starts the clients. Until `applyConditions`, work costs no
+   * CPU time and no link is delayed or narrowed, so that keys can be loaded quickly.
    *
    * @throws {Error} the cluster did not form.
    */

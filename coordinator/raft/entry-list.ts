@@ -9,7 +9,9 @@ export const PACKED_TOGETHER = 256
  */
 const PACKED_BYTES_MAX = PACKED_TOGETHER * 4096
 
-/** The newest entries stay objects until this many newer ones exist, because they are still sent and applied. */
+/**
+ * The newest entries stay objects until this many newer ones exist, because they are still sent and applied.
+ */
 const UNPACKED_MIN = 2 * PACKED_TOGETHER
 
 /** A run of consecutive entries whose commands are stored in one buffer. */

@@ -108,7 +108,8 @@ export class StoreSnapshots implements SnapshotStore {
   /**
    * @param logBegins - returns the index after which the leader's log begins. A snapshot older than that is
    * useless.
-   * @param isAlive - whether a follower answers. Making a snapshot stalls the leader, so a dead one gets none.
+   * @param isAlive - whether a follower answers. Making a snapshot stalls the leader, so a dead one gets
+   * none.
    */
   constructor(
     store: CleanStore,

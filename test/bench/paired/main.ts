@@ -41,7 +41,9 @@ const DEFAULTS = { workloads: 'writes,reads,mix,one-write,one-read', starts: '6'
 const SCALING_DEFAULTS = { workloads: 'limited-reads,limited-mix', starts: '1', rounds: '8', ms: '1000' }
 /** The time of a warm-up before a CPU limit begins, for each replica, and at least that of three. */
 const WARM_UP_MS = 1500
-/** Other loads warm up in turns, too. One after the other, the first side was a fifth slower than its twin. */
+/**
+ * Other loads warm up in turns, too. One after the other, the first side was a fifth slower than its twin.
+ */
 const WARM_UP = { rounds: 14, ms: 300 }
 
 function parsePlan(): Plan {
