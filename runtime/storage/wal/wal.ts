@@ -437,6 +437,7 @@ export class Wal {
   }
 
   #syncAside(segment: OpenSegment): void {
+    if (this.#synced === this.#written) return // the sync was requested during an earlier one that covered it
     this.#aside ??= this.#sync(segment)
       .catch((error) => this.#fail(error))
       .finally(() => {

@@ -143,7 +143,7 @@ describe('durability', () => {
       expect(syncs).toHaveBeenCalledTimes(1)
       const timed = start({ fsync: 'interval', intervalMs: 5 }).wal
       timed.append(1, bytes('x'))
-      await expect.poll(() => timed.syncs === 1).toBe(true)
+      await expect.poll(() => timed.syncs).toBe(1)
     } finally {
       vi.restoreAllMocks()
     }
@@ -175,6 +175,27 @@ describe('durability', () => {
     } finally {
       vi.restoreAllMocks()
     }
+  })
+
+  test('interval: a sync that is requested during another one is left out, if that one covers everything', async () => {
+    const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
+    const finish: (() => void)[] = []
+    const slow = vi.spyOn(fs, 'fdatasync').mockImplementation(((
+      _fd: number,
+      done: (error: Error | null) => void,
+    ) => {
+      finish.push(() => done(null))
+    }) as typeof fs.fdatasync)
+    onTestFinished(() => slow.mockRestore())
+    wal.append(1, bytes('x'))
+    const first = wal.flush()
+    await expect.poll(() => finish.length).toBe(1)
+    const second = wal.flush()
+    finish[0]?.()
+    await Promise.all([first, second])
+    await new Promise((resolve) => setImmediate(resolve))
+    for (const end of finish.slice(1)) end()
+    expect(wal.syncs).toBe(1)
   })
 
   test('never: reported as soon as it is written', async () => {
