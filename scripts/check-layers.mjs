@@ -26,10 +26,11 @@ const MAY_IMPORT = {
   server: [...SHARED_LAYERS, 'redis'],
   redis: ['protocol', 'chain', 'transport', 'client', 'runtime', 'server'],
   replication: [...CORE_LAYERS, 'transport', 'runtime', 'coordinator/process', 'server'],
-  sim: [...DEPLOYED_LAYERS, 'replication'],
-  compare: [...DEPLOYED_LAYERS, 'sim'],
-  learn: [...DEPLOYED_LAYERS, 'replication', 'sim', 'compare', 'experiments'],
-  cli: [...DEPLOYED_LAYERS, 'replication', 'sim', 'compare', 'learn'],
+  launcher: [...DEPLOYED_LAYERS, 'replication'],
+  sim: [...DEPLOYED_LAYERS, 'replication', 'launcher'],
+  compare: [...DEPLOYED_LAYERS, 'launcher', 'sim'],
+  learn: [...DEPLOYED_LAYERS, 'replication', 'launcher', 'sim', 'compare', 'experiments'],
+  cli: [...DEPLOYED_LAYERS, 'replication', 'launcher', 'sim', 'compare', 'learn'],
   scripts: [],
 }
 

@@ -13,6 +13,7 @@ export const SOURCE_FOLDERS = [
   'server',
   'redis',
   'replication',
+  'launcher',
   'sim',
   'compare',
   'learn',

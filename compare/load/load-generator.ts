@@ -1,5 +1,5 @@
 import { fork } from 'node:child_process'
-import { NODE_ARGS } from '../../sim/local-cluster/node-args.ts'
+import { NODE_ARGS } from '../../launcher/node-args.ts'
 import { builtFile } from '../systems/own-program.ts'
 import type { LoadMessage, LoadRequest } from './load-process.ts'
 import type { LoadResult } from './run-load.ts'

@@ -1,7 +1,7 @@
 /** Builds a `System` for a third-party store from a short description of that store. */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePorts } from '../../sim/local-cluster/free-ports.ts'
+import { freePorts } from '../../launcher/free-ports.ts'
 import { isPlain } from '../experiment/network.ts'
 import type { PeerSpec } from '../load/target.ts'
 import type { SystemRecord } from '../results.ts'

@@ -5,6 +5,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { chainIds } from '../../coordinator/manager/placement.ts'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinator/process/status.ts'
+import { freePorts } from '../../launcher/free-ports.ts'
+import { LocalProcess } from '../../launcher/local-process.ts'
+import { NODE_ARGS } from '../../launcher/node-args.ts'
 import { addressText, hostText } from '../../protocol/address.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Durability } from '../../protocol/cluster.ts'
@@ -14,9 +17,6 @@ import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } fro
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { closeToOthers } from '../../runtime/storage/private-files.ts'
 import { memberAuthorization } from '../../transport/basic-authorization.ts'
-import { freePorts } from './free-ports.ts'
-import { LocalProcess } from './local-process.ts'
-import { NODE_ARGS } from './node-args.ts'
 
 /** The host on which a process runs, as addressed by the other processes and the parent. */
 export interface LocalSite {

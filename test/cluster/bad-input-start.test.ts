@@ -7,7 +7,7 @@ import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { freePorts } from '../../sim/local-cluster/free-ports.ts'
+import { freePorts } from '../../launcher/free-ports.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { startTestCluster, type TestCluster } from '../support/cluster.ts'
 

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
+import type { LocalProcess } from '../../launcher/local-process.ts'
 import { until } from '../support/cluster.ts'
 import { besideLoad } from './bad-input-raw-client.ts'
 

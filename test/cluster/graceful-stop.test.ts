@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
+import type { LocalProcess } from '../../launcher/local-process.ts'
 import { memberAt, membersOf, ms, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 

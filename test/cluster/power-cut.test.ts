@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
-import type { LocalProcess } from '../../sim/local-cluster/local-process.ts'
+import type { LocalProcess } from '../../launcher/local-process.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, ms, STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'

@@ -22,6 +22,7 @@ describe('import edges', () => {
     ['runtime', 'sim'],
     ['runtime', 'replication'],
     ['runtime', 'cli'],
+    ['launcher', 'sim'],
     ['sim', 'cli'],
     ['sim', 'compare'],
     ['compare', 'learn'],

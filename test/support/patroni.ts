@@ -18,7 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { outputOf } from '../../compare/systems/installed.ts'
 import { PeerProcess } from '../../compare/systems/peer-process.ts'
-import { freePorts } from '../../sim/local-cluster/free-ports.ts'
+import { freePorts } from '../../launcher/free-ports.ts'
 import { startTcpProxy, type TcpProxy } from './tcp-proxy.ts'
 
 const HOST = '127.0.0.1'

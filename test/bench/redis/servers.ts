@@ -3,7 +3,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { freePorts } from '../../../sim/local-cluster/free-ports.ts'
+import { freePorts } from '../../../launcher/free-ports.ts'
 
 export interface Server {
   readonly name: string

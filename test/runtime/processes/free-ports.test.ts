@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { freePorts } from '../../../sim/local-cluster/free-ports.ts'
+import { freePorts } from '../../../launcher/free-ports.ts'
 
 test('a port is given to one caller only, also before its server listens', async () => {
   // If `freePorts` did not remember the ports that it has returned, about eleven would appear in both lists
