@@ -17,6 +17,8 @@ import { Engine } from './engine.ts'
 import { type Fields, numbersLike, TLS } from './fields.ts'
 import { nodeLoop } from './node-timers.ts'
 import { checkFields } from './option-fields.ts'
+import { DEFAULT_PORT } from './url.ts'
+import { withUrl } from './url-options.ts'
 
 export interface ConnectOptions {
   /**
@@ -57,7 +59,10 @@ export interface ConnectOptions {
   readonly site?: string
   /** Default timeout of an operation, retries included. Default: 10,000. */
   readonly timeoutMs?: number
-  /** How long `connect` looks for a server. Default: 5000. */
+  /**
+   * How long `connect` looks for a server. Default: 5000, but if nothing listens at the address of `catenary
+   * dev`, `connect` fails at once.
+   */
   readonly connectTimeoutMs?: number
   /**
    * Whether to retry a write that got no answer. The write then carries an identity, so that it is applied
@@ -103,34 +108,59 @@ const CONNECT: Fields<ConnectOptions> = {
 const CLUSTER = 'catenary'
 const TIMEOUT_MS = 10_000
 const CONNECT_TIMEOUT_MS = 5_000
+/** The ways to write the address at which `catenary dev` listens by default. */
+const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_PORT}`, `localhost:${DEFAULT_PORT}`]
 
 /**
  * Connects to a store.
  *
+ * @param url - `catenary://[user:password@]host[:port][,host[:port]...][/cluster-name]`, or `catenarys://`
+ * for TLS, with `?ca=FILE` for a private CA. One server is enough. Default, unless `options.servers` is
+ * given: the environment variable `CATENARY_URL`, or else `catenary://127.0.0.1:7001`, where `catenary dev`
+ * listens.
+ * @param options - further options. They win over the parts of the URL.
  * @returns when a server has sent the list of servers and chains.
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have
  * answered. `TIMEOUT`: no server has answered in `connectTimeoutMs`. `UNAUTHENTICATED`, at once: the login is
  * wrong or missing. `INCOMPATIBLE_VERSION`, at once: a server's release is too old or too new for this
- * client.
+ * client. `CONNECTION_LOST`, at once: nothing listens at the address of `catenary dev`.
  *
  * @example
- * const client = await connect({ servers: ['127.0.0.1:7001', '127.0.0.1:7002'] })
+ * const client = await connect()
  * await client.put('greeting', 'hello')
  * console.log((await client.get('greeting'))?.text())
  * await client.close()
  *
  * @example
- * const client = await connect({ servers: ['127.0.0.1:7001'], user: 'ann', password })
+ * const client = await connect('catenary://ann:secret@10.0.0.1,10.0.0.2', { cache: true })
  */
-export async function connect(options: ConnectOptions): Promise<Client> {
+export function connect(url?: string | URL, options?: Omit<ConnectOptions, 'servers'>): Promise<Client>
+/** Connects to a store that is named by options, such as `servers`, instead of a URL. */
+export function connect(options: Partial<ConnectOptions>): Promise<Client>
+export async function connect(
+  first?: string | URL | Partial<ConnectOptions>,
+  second?: Partial<ConnectOptions>,
+): Promise<Client> {
+  const isUrl = first === undefined || typeof first === 'string' || first instanceof URL
+  if (!isUrl && second !== undefined) throw badArgument('connect: give the URL first, and then the options')
+  const [url, given = {}] = isUrl ? [first, second] : [undefined, first]
+  checkOptions(given)
+  const { servers, transport = 'tcp' } = given
+  if (servers !== undefined && url !== undefined) throw badArgument('connect: give either a URL or servers')
+  if (servers === undefined && transport !== 'tcp')
+    throw badArgument('connect: a URL is for tcp; over another transport, give the ids of servers as servers')
+  const options = servers === undefined ? withUrl(url, given) : { ...given, servers }
+  return connectOver(options, dialler(options))
+}
+
+function checkOptions(options: Partial<ConnectOptions>): void {
   checkFields('connect', options, CONNECT)
-  const { servers, tls, cache, limits = {} } = options
-  if (!servers?.every((server) => typeof server === 'string'))
+  const { servers = [], tls, cache, limits = {} } = options
+  if (!servers.every((server) => typeof server === 'string'))
     throw badArgument('servers: name them in an array of strings')
   if (typeof tls === 'object') checkFields('connect: tls', tls, TLS)
   if (typeof cache === 'object') checkFields('connect: cache', cache, numbersLike(CACHE_LIMITS))
   checkFields('connect: limits', limits, numbersLike(CLIENT_LIMITS))
-  return connectOver(options, dialler(options))
 }
 
 type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
@@ -178,15 +208,24 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
   })
   const engine = new Engine({ state, bootstrap: addresses, loop: nodeLoop })
   const transport = await open(engine.events)
+  const isDev = options.servers.every((server) => DEV_ADDRESSES.includes(server))
   try {
-    const isKnown = await engine.start(transport, connectTimeoutMs)
+    const endsIfRefused = isDev && options.connectTimeoutMs === undefined
+    const isKnown = await engine.start(transport, connectTimeoutMs, { endsIfRefused })
     if (isKnown && state.cache !== null && !state.routing.delegates)
       throw badArgument(`cache: ${unsupported('delegations')}`)
     if (isKnown) return engine
     const { lastFailure } = engine
     if (lastFailure instanceof StoreError)
       throw new StoreError(lastFailure.code, `connect: ${lastFailure.message}`)
-    const message = `connect: none of ${options.servers.join(', ')} has told of any chain in ${connectTimeoutMs} ms`
+    const servers = options.servers.join(', ')
+    if (isDev && engine.wasRefused) {
+      const message = `connect: no store listens at ${servers}; start one with \`npx catenary dev\`, or give the URL of another`
+      const code = endsIfRefused ? 'CONNECTION_LOST' : 'TIMEOUT'
+      throw new StoreError(code, message, { outcome: 'definite', cause: lastFailure })
+    }
+    const why = lastFailure === undefined ? '' : ` (${lastFailure.message})`
+    const message = `connect: none of ${servers} has told of any chain in ${connectTimeoutMs} ms${why}`
     throw new StoreError('TIMEOUT', message, { outcome: 'definite', cause: lastFailure })
   } catch (error) {
     await engine.close()

@@ -62,8 +62,11 @@ export class Engine implements ClientOutbox {
   #refused: string[] = []
   /** Why the last connection ended or could not be made. */
   lastFailure: Error | undefined = undefined
+  /** Whether the last connection failed because nothing listens at its address. */
+  wasRefused = false
   #whenReady: {
     readonly atMostMs: number
+    readonly endsIfRefused: boolean
     readonly ready: (known: boolean) => void
     readonly refused: (error: StoreError) => void
   } | null = null
@@ -87,18 +90,19 @@ export class Engine implements ClientOutbox {
   get events(): TransportEvents {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
-      onDown: (peer, reason) => this.#onDown(peer, reason),
+      onDown: (peer, reason, isRefused) => this.#onDown(peer, reason, isRefused),
       onRefused: (_, reason, code) => this.#onRefused(reason, code),
     }
   }
 
   /**
-   * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`.
+   * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`. With
+   * `endsIfRefused`, it does so as soon as a connection is refused.
    *
    * @throws {StoreError} `UNAUTHENTICATED`: a server rejected our login, or failed to authenticate itself.
    * `INCOMPATIBLE_VERSION`: its release is too old or too new. A retry would fail in the same way.
    */
-  start(transport: Transport, timeoutMs: number): Promise<boolean> {
+  start(transport: Transport, timeoutMs: number, { endsIfRefused = false } = {}): Promise<boolean> {
     this.#transport = transport
     for (const [peer, address] of this.#bootstrap) transport.setAddress(peer, address)
     this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () =>
@@ -106,7 +110,7 @@ export class Engine implements ClientOutbox {
     )
     this.#slowTicker.unref?.()
     return new Promise((ready, refused) => {
-      this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, ready, refused }
+      this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refused }
       step(this.#state, { type: 'start', nowMs: this.#now() }, this)
       this.#startTicking()
     })
@@ -265,8 +269,9 @@ export class Engine implements ClientOutbox {
     waiting?.refused(new StoreError(code, `connect: ${reason}`))
   }
 
-  #onDown(peer: string, reason: string): void {
+  #onDown(peer: string, reason: string, isRefused = false): void {
     this.lastFailure = new Error(reason)
+    this.wasRefused = isRefused
     step(this.#state, { type: 'down', nowMs: this.#now(), peer, reason }, this)
   }
 
@@ -299,7 +304,8 @@ export class Engine implements ClientOutbox {
     const waiting = this.#whenReady
     if (waiting === null) return
     const { known } = this.#state.routing
-    if (!known && this.loop.timers.nowMs() < waiting.atMostMs) return
+    const isOver = this.loop.timers.nowMs() >= waiting.atMostMs || (waiting.endsIfRefused && this.wasRefused)
+    if (!known && !isOver) return
     this.#whenReady = null
     waiting.ready(known)
   }
