@@ -1,9 +1,17 @@
 import type { CommandModule } from 'yargs'
+import type { CommandName } from './overview.ts'
 
-export type CommandLoaders = Readonly<Record<string, () => Promise<CommandModule>>>
+type CommandLoader = () => Promise<CommandModule>
+export type CommandLoaders = Readonly<Record<CommandName, CommandLoader>>
+
+/** Other names of commands. The commands declare them as `aliases`, too. */
+const ALIASES = new Map([
+  ['del', 'delete'],
+  ['set', 'put'],
+])
 
 /** The commands that run, use or administer a cluster. They load nothing from sim/, compare/ or learn/. */
-export const CLUSTER_COMMANDS: CommandLoaders = {
+export const CLUSTER_COMMANDS = {
   coordinator: async () => (await import('./commands/coordinator.ts')).coordinatorCommand,
   server: async () => (await import('./commands/server.ts')).serverCommand,
   manager: async () => (await import('./commands/manager.ts')).managerCommand,
@@ -30,10 +38,13 @@ export const CLUSTER_COMMANDS: CommandLoaders = {
   znode: async () => (await import('./commands/znode.ts')).znodeCommand,
   user: async () => (await import('./commands/user.ts')).userCommand,
   secret: async () => (await import('./commands/secret.ts')).secretCommand,
-}
+} satisfies Partial<CommandLoaders>
 
 /** Finds the loader of the command that has this name or alias. */
-export function loaderOf(word: string, loaders: CommandLoaders): CommandLoaders[string] | undefined {
-  const name = word === 'del' ? 'delete' : word
+export function loaderOf(
+  word: string,
+  loaders: Readonly<Record<string, CommandLoader>>,
+): CommandLoader | undefined {
+  const name = ALIASES.get(word) ?? word
   return Object.hasOwn(loaders, name) ? loaders[name] : undefined
 }

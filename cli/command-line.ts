@@ -7,6 +7,7 @@ import { complain } from './complain.ts'
 import { dropForeignVariables } from './environment.ts'
 import { natsOptions, refuseNatsWithoutBroker } from './nats-options.ts'
 import { refuseNumbers } from './numbers.ts'
+import { HELP_ALL } from './option-groups.ts'
 import { endOnBrokenPipe } from './output.ts'
 import { refuseRepeats } from './repeats.ts'
 import { shield, unshield } from './shield.ts'
@@ -16,11 +17,9 @@ export async function runCommandLine(commands: CommandModule[]): Promise<void> {
   writePrivately()
   endOnBrokenPipe()
 
-  const parser = yargs(shield(hideBin(process.argv)))
+  const words = shield(hideBin(process.argv)).map((word) => (word === HELP_ALL ? '--help' : word))
+  const parser = yargs(words)
     .scriptName('catenary')
-    .usage(
-      '$0 <command>\n\nA key-value store replicated along a chain: linearizable reads from every replica.',
-    )
     .command(commands)
     .locale('en')
     .updateStrings({
@@ -37,10 +36,11 @@ export async function runCommandLine(commands: CommandModule[]): Promise<void> {
     .check(refuseNumbers as never, true)
     .check(refuseNatsWithoutBroker as never, true)
     .completion('completion', 'Print a completion script for bash or zsh')
-    .demandCommand(1, 'Which command? Begin with `catenary demo`, or see --help.')
+    .demandCommand(1, 'Which command?')
     .recommendCommands()
     .strict()
     .alias('h', 'help')
+    .group(['config', 'help'], 'Every command:')
     .wrap(Math.min(110, process.stdout.columns ?? 110))
     .fail((message, error, usage) => {
       const written = usageErrorOf(error)

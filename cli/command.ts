@@ -1,5 +1,6 @@
 /** A helper for defining yargs commands, so that each command's file needs no boilerplate. */
 import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
+import { FOLDED, HELP_ALL } from './option-groups.ts'
 
 type Table = Readonly<Record<string, Options>>
 
@@ -33,17 +34,33 @@ export function command<
 function build(yargs: Argv, definition: Definition<Table, Table>): Argv {
   const { positionals = {}, options = {}, examples = {}, epilogue, commands = [], handler } = definition
   if ('version' in options) yargs.version(false)
+  else if (commands.length === 0) yargs.hide('version')
   for (const module of commands) yargs.command(module)
   const hasDefault = handler !== undefined || commands.some(({ aliases }) => aliases?.includes('$0'))
   if (!hasDefault) yargs.demandCommand(1, `Which of ${namesOf(commands)}?`)
   for (const [name, positional] of Object.entries(positionals)) yargs.positional(name, positional as never)
-  yargs.options(options)
+  // yargs prints groups in the order in which it hears of them.
+  const own = Object.keys(options).filter((name) => options[name]?.group === undefined)
+  yargs.group(own, 'Options:').options(options)
   // If a command has its own handler, its subcommands neither accept nor list its options.
   if (handler !== undefined && commands.length > 0)
     for (const name of Object.keys(options)) yargs.option(name, { global: false })
   for (const [line, effect] of Object.entries(examples)) yargs.example(line, effect)
   if (epilogue !== undefined) yargs.epilogue(epilogue)
+  // The shell's completion would leave out hidden options, too.
+  if (![HELP_ALL, '--get-yargs-completions'].some((word) => process.argv.includes(word))) fold(yargs, options)
   return yargs
+}
+
+/** Hides the options of rarely used groups, and adds a line that says how to see them. */
+function fold(yargs: Argv, options: Table): void {
+  const titles = new Set<string>()
+  for (const [name, { group = '' }] of Object.entries(options)) {
+    if (!FOLDED.includes(group)) continue
+    yargs.hide(name)
+    titles.add(group.replace(':', ''))
+  }
+  if (titles.size > 0) yargs.epilogue(`${HELP_ALL} also shows the options for ${[...titles].join(' and ')}.`)
 }
 
 function namesOf(commands: readonly CommandModule[]): string {

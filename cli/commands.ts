@@ -1,7 +1,8 @@
 import type { CommandModule } from 'yargs'
 import { CLUSTER_COMMANDS, type CommandLoaders, loaderOf } from './cluster-commands.ts'
+import { HELP_ALL } from './option-groups.ts'
 
-/** All commands, in the order of `catenary --help`. */
+/** All commands. Each of them needs a place in overview.ts. */
 const COMMANDS: CommandLoaders = {
   demo: async () => (await import('./commands/demo.ts')).demoCommand,
   ...CLUSTER_COMMANDS,
@@ -11,6 +12,14 @@ const COMMANDS: CommandLoaders = {
   torture: async () => (await import('./commands/torture.ts')).tortureCommand,
   compare: async () => (await import('./commands/compare.ts')).compareCommand,
   check: async () => (await import('./commands/check.ts')).checkCommand,
+}
+
+/** Whether a command line is empty, or asks for help without naming a command. */
+export function asksForOverview(words: readonly string[]): boolean {
+  const isForCommand = (word: string) =>
+    loaderOf(word, COMMANDS) !== undefined || word === '--get-yargs-completions'
+  const isHelp = (word: string) => ['help', '--help', '-h', HELP_ALL].includes(word)
+  return words.length === 0 || (words.some(isHelp) && !words.some(isForCommand))
 }
 
 /** Loads the command that the first word of a command line names. If it names none, loads all commands. */

@@ -2,15 +2,16 @@
 
 import { basicAuthorization, memberAuthorization } from '../transport/basic-authorization.ts'
 import { readOptionFile, UsageError } from './arguments.ts'
+import { CONNECTING, inGroup } from './option-groups.ts'
 import { text } from './option-kinds.ts'
 import { type SecretArguments, secretOf, secretOption } from './secret-option.ts'
 import { type TlsArguments, tlsOf } from './tls-options.ts'
 
-export const credentialsOptions = {
+export const credentialsOptions = inGroup(CONNECTING, {
   ...secretOption,
   user: text('User name, if the cluster has users'),
   'password-file': text('File with the password of this user'),
-} as const
+})
 
 export interface CredentialsArguments extends SecretArguments {
   readonly user?: string | undefined

@@ -1,20 +1,22 @@
 /** Connects commands to the coordinators. */
+
 import { type CoordinatorClient, coordinator } from '../client/coordinator/client.ts'
 import { type CoordinatorErrorCode, isCoordinatorError } from '../client/coordinator/errors.ts'
 import { CERTIFIED_TREE, MEMBER_ID, type TreeAccess, treeAccess } from '../runtime/security/tree-access.ts'
 import { MEMBER_UNIT } from '../transport/certificates.ts'
 import { toDuration, UsageError } from './arguments.ts'
+import { CONNECTING, inGroup } from './option-groups.ts'
 import { coordinatorOption } from './options.ts'
 import { type SecretArguments, secretOf, secretOption } from './secret-option.ts'
 import { timeoutOption } from './store.ts'
 import { clientTlsOptions, type TlsArguments, tlsOf } from './tls-options.ts'
 
-export const ensembleOptions = {
+export const ensembleOptions = inGroup(CONNECTING, {
   ...coordinatorOption,
   ...timeoutOption,
   ...secretOption,
   ...clientTlsOptions,
-} as const
+})
 
 export interface EnsembleArguments extends SecretArguments, TlsArguments {
   readonly coordinator: string

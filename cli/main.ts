@@ -10,7 +10,12 @@ const first = process.argv[2] ?? ''
 if (loaderOf(first, CLUSTER_COMMANDS) !== undefined) {
   await import(new URL('../bundle/bundle-entry.js', import.meta.url).href)
 } else {
-  const { runCommandLine } = await import('./command-line.ts')
-  const { commandsFor } = await import('./commands.ts')
-  await runCommandLine(await commandsFor(first))
+  const { asksForOverview, commandsFor } = await import('./commands.ts')
+  if (asksForOverview(process.argv.slice(2))) {
+    const { overview } = await import('./overview.ts')
+    console.log(overview())
+  } else {
+    const { runCommandLine } = await import('./command-line.ts')
+    await runCommandLine(await commandsFor(first))
+  }
 }

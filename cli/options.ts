@@ -5,6 +5,7 @@ import { addressIn } from '../protocol/address.ts'
 import { DURABILITIES, SILENCE_MS } from '../protocol/cluster.ts'
 import { REPLICATIONS } from '../protocol/replication.ts'
 import type { Address } from '../protocol/transport.ts'
+import { CONNECTING, inGroup, NATS } from './option-groups.ts'
 import { numberOr, text, textOr } from './option-kinds.ts'
 import { checkPlacement, parsePlacement } from './placement.ts'
 
@@ -20,11 +21,11 @@ export const splitList = (text: string | readonly string[]): string[] =>
     .flatMap((part: string) => part.split(','))
     .filter((part) => part !== '')
 
-export const clusterOption = {
+export const clusterOption = inGroup(CONNECTING, {
   cluster: textOr('catenary', 'Name of the cluster; processes with different names refuse each other'),
-} as const
+})
 
-export const transportOption = {
+export const transportOption = inGroup(NATS, {
   transport: textOr('tcp', 'Transport between processes: tcp, or nats://host:port[,host:port...]'),
   'nats-user': text('With nats: user name at the broker'),
   'nats-password-file': text('With nats: file with the password of that user'),
@@ -34,14 +35,14 @@ export const transportOption = {
   'nats-ca': text('With nats: file with the CA of the broker’s certificate; turns TLS on'),
   'nats-cert': text('With nats: our certificate, for mutual TLS'),
   'nats-key': text('With nats: the key of our certificate'),
-} as const
+})
 
-export const coordinatorOption = {
+export const coordinatorOption = inGroup(CONNECTING, {
   coordinator: textOr(
     '127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183',
     'Client addresses of the coordinators (ours, or Apache ZooKeeper), comma-separated',
   ),
-} as const
+})
 
 export const httpOptions = {
   'http-host': textOr('127.0.0.1', 'Address of the http port'),

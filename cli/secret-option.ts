@@ -1,24 +1,23 @@
 /** Options for the cluster's secret. */
 
 import { type ClusterSecret, readSecretFile } from '../runtime/security/secret.ts'
+import { CONNECTING, inGroup } from './option-groups.ts'
 import { text } from './option-kinds.ts'
 
-export const secretOption = {
+export const secretOption = inGroup(CONNECTING, {
   'secret-file': {
     type: 'string',
     requiresArg: true,
-    describe:
-      'File with the secret that all processes of the cluster share; other clients then have to log in. `catenary secret` prints one',
-    defaultDescription: 'none: everybody may do everything',
+    describe: 'File with the secret of the cluster. A cluster without one lets everybody do everything',
   },
-} as const
+})
 
 /** The option for replacing the cluster's secret. Only commands that may run the chain manager accept it. */
-export const formerSecretOption = {
+export const formerSecretOption = inGroup(CONNECTING, {
   'former-secret-file': text(
     'With a new --secret-file: file with the previous secret, which still protects the coordinators’ tree',
   ),
-} as const
+})
 
 export interface SecretArguments {
   readonly 'secret-file'?: string | undefined

@@ -4,6 +4,7 @@ import { type Client, connect, type StoreError } from '../client/index.ts'
 import { memberCredentials } from '../runtime/security/link-proof.ts'
 import { toDuration } from './arguments.ts'
 import { type CredentialsArguments, credentialsOptions, userOf } from './credentials.ts'
+import { CONNECTING, inGroup } from './option-groups.ts'
 import { flag, text, textOr } from './option-kinds.ts'
 import { clusterOption, splitList, transportOption } from './options.ts'
 import { secretOf } from './secret-option.ts'
@@ -16,7 +17,7 @@ export const timeoutOption = {
 const SERVERS = '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003'
 const IDS = 'n1,n2,n3'
 
-export const storeOptions = {
+export const storeOptions = inGroup(CONNECTING, {
   servers: textOr(
     SERVERS,
     `Some of the data servers, comma-separated; the others are learnt from them. Over nats: ids; default ${IDS}`,
@@ -27,7 +28,7 @@ export const storeOptions = {
   ...credentialsOptions,
   ...clientTlsOptions,
   ...timeoutOption,
-} as const
+})
 
 export const jsonOption = {
   json: flag('Print JSON, for other programs'),

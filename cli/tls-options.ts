@@ -7,22 +7,23 @@ import type { TlsFiles } from '../runtime/security/tls.ts'
 import { isMembersCertificate, MEMBER_UNIT } from '../transport/certificates.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
 import { readOptionFile, UsageError } from './arguments.ts'
+import { inGroup, TLS } from './option-groups.ts'
 import { flag, text } from './option-kinds.ts'
 
-export const serverTlsOptions = {
+export const serverTlsOptions = inGroup(TLS, {
   'tls-cert': text(
     'File with the certificate of this process and its chain, in PEM. All ports and links then use TLS. Read again at SIGHUP',
   ),
   'tls-key': text('File with the key of --tls-cert, in PEM'),
   'tls-ca': text('File with the CA of the other processes’ certificates, in PEM'),
   'tls-mutual': flag('Every client needs a certificate that is signed by --tls-ca'),
-} as const
+})
 
-export const clientTlsOptions = {
+export const clientTlsOptions = inGroup(TLS, {
   'tls-ca': text('Use TLS: file with the CA of the servers’ certificates, in PEM'),
   'tls-cert': text('With --tls-ca: file with our certificate, for servers that ask for one (--tls-mutual)'),
   'tls-key': text('With --tls-ca: file with the key of --tls-cert'),
-} as const
+})
 
 export interface TlsArguments {
   readonly 'tls-cert'?: string | undefined

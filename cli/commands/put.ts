@@ -10,6 +10,7 @@ import { itemJson } from './get.ts'
 
 export const putCommand = command({
   command: 'put <key> <value>',
+  aliases: ['set'],
   describe: 'Store a value; status 1 if a condition does not hold',
   positionals: {
     key: required('Key, 1 to 4096 bytes'),

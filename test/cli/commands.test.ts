@@ -15,6 +15,7 @@ test('a command is loaded alone, by each of its names', async () => {
   for (const word of all) expect(await wordsOf(word)).toContain(word)
   expect(await wordsOf('get')).toEqual(['get'])
   expect(await wordsOf('del')).toEqual(['delete', 'del'])
+  expect(await wordsOf('set')).toEqual(['put', 'set'])
 })
 
 test.each(['', '--help', '--config', 'stauts', 'toString'])('all are loaded for %j', async (first) => {

@@ -63,6 +63,28 @@ test('every command has a help page with an example', async () => {
   )
 })
 
+test('`catenary` alone and with --help names every command under a task, on one screen', async () => {
+  const alone = await catenary([])
+  expect(alone).toMatchObject({ status: 0, stderr: '' })
+  expect(await catenary(['--help'])).toEqual(alone)
+  const lines = alone.stdout.split('\n')
+  const listed = lines.flatMap((line) => /^ {2}([\w-]+(?:, [\w-]+)*)/.exec(line)?.[1]?.split(', ') ?? [])
+  const top = (await commandModules()).flatMap(({ words }) => (words.length === 1 ? words : []))
+  expect(listed.sort()).toEqual(top.sort())
+  expect(lines.length).toBeLessThanOrEqual(40)
+  expect(lines.filter((line) => line.length > 80)).toEqual([])
+})
+
+test('help shows the options of the command first, and those for TLS and NATS on request', async () => {
+  const { stdout: short } = await catenary(['set', '--help'])
+  expect(short).toMatch(/^catenary put .*\nOptions:\n +--if-absent.*\nConnecting:\n.*--help-all .*TLS/s)
+  expect(short).not.toMatch(/--nats-|--tls-/)
+  const { stdout: all } = await catenary(['put', '--help-all'])
+  expect(all).toMatch(/\nNATS:\n.*--nats-creds/s)
+  expect(all).toMatch(/\nTLS:\n +--tls-ca/)
+  expect(await completions('put', 'k', 'v')).toEqual(expect.arrayContaining(['--if-absent', '--tls-ca']))
+})
+
 test.each<[args: string[], says: RegExp]>([
   [['get', 'k', '--consistency', 'fresh'], /strong, eventual, age:MILLISECONDS or versions:COUNT/],
   [['get', 'k', '--timeout', '10'], /and a unit/],
@@ -104,7 +126,7 @@ test.each<[args: string[], says: RegExp]>([
 
 test('what cannot be understood ends with status 2 and says what would be', async () => {
   const cases: [args: string[], says: RegExp][] = [
-    [[], /Which command/],
+    [['--json'], /Which command/],
     [['gte'], /Did you mean get/],
     [['get'], /Something is missing/],
     [['get', 'k', '--nope'], /Unknown argument: nope/],

@@ -1,0 +1,66 @@
+/** The first page of help: all commands, grouped by task. A command that is missing here does not compile. */
+
+/** Each row names one or a few related commands, and says what they are for. Rows end at 80 columns. */
+const TASKS = [
+  {
+    task: 'Start a store',
+    rows: [
+      [['demo'], 'Kill servers under load, and count what was lost'],
+      [['server', 'coordinator', 'manager'], 'Run one process of a large cluster'],
+      [['nats-gateway'], 'Serve the store to plain NATS clients'],
+    ],
+  },
+  {
+    task: 'Read and write keys',
+    rows: [
+      [['get', 'put', 'delete'], 'Read, store, delete; set and del work, too'],
+      [['incr', 'cas'], 'Add to a number; compare and set'],
+      [['scan', 'watch'], 'List the keys of a prefix; follow their changes'],
+    ],
+  },
+  {
+    task: 'Copy data',
+    rows: [
+      [['backup', 'restore'], 'Copy everything into one file; bring it back'],
+      [['export', 'import'], 'Write and read JSON lines; move from or to Redis'],
+    ],
+  },
+  {
+    task: 'Look after a cluster',
+    rows: [
+      [['health', 'status'], 'Say what is wrong; show the chains and members'],
+      [['user', 'secret'], 'Manage users; make the secret of a cluster'],
+      [['scale', 'settings'], 'Change replicas and chains; change settings'],
+      [['rebalance', 'compact'], 'Even out the servers; free disk space'],
+      [['chain', 'slots', 'znode'], 'See and change members, slots and znodes by hand'],
+    ],
+  },
+  {
+    task: 'Learn, compare and test',
+    rows: [
+      [['lab'], 'See the protocol work, in your browser'],
+      [['compare'], 'Measure chain and quorum on your own workload'],
+      [['sim', 'explore', 'torture'], 'Test simulated or real clusters under faults'],
+      [['check'], 'Check that a recorded history is linearizable'],
+    ],
+  },
+] as const
+
+export type CommandName = (typeof TASKS)[number]['rows'][number][0][number]
+
+const NAMES_COLUMNS = 29
+
+/** Returns the text of `catenary --help`. */
+export function overview(): string {
+  const groups = TASKS.map(({ task, rows }) =>
+    [task, ...rows.map(([names, text]) => `  ${names.join(', ').padEnd(NAMES_COLUMNS)} ${text}`)].join('\n'),
+  )
+  return `Usage: catenary <command> [options]
+
+A key-value store replicated along a chain: linearizable reads at every replica.
+
+${groups.join('\n\n')}
+
+catenary <command> --help shows options and examples. catenary --version prints
+the version, and catenary completion a completion script for bash or zsh.`
+}
