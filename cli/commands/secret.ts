@@ -1,16 +1,51 @@
 import { randomBytes } from 'node:crypto'
+import { closeSync, fchmodSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { command } from '../command.ts'
 import { say } from '../output.ts'
 
 const SECRET_BYTES = 32
+/** The file mode that lets only the owner read and write. */
+const PRIVATE = 0o600
 
 export const secretCommand = command({
-  command: 'secret',
-  describe: 'Print a new secret for a cluster',
+  command: 'secret [file]',
+  describe: 'Make a secret for a cluster, or a password',
+  positionals: {
+    file: {
+      type: 'string',
+      describe: 'New file that only you may read. An existing file is never replaced',
+      defaultDescription: 'standard output',
+    },
+  },
   examples: {
-    '$0 secret > cluster.secret': 'after umask 077: nobody else may read the file',
-    '$0 server --id n1 --data ./n1 --secret-file cluster.secret': 'every process gets the same one',
+    '$0 secret cluster.secret': 'for the --secret-file of every process',
+    '$0 secret app.password': 'for the --password-file of a user',
   },
   epilogue: 'Coordinators, data servers and managers of one cluster share it. Who has it can do everything.',
-  handler: () => say(randomBytes(SECRET_BYTES).toString('base64url')),
+  handler: ({ file }) => {
+    const secret = randomBytes(SECRET_BYTES).toString('base64url')
+    if (file === undefined || file === '-') print(secret)
+    else writeNewFile(file, secret)
+  },
 })
+
+/** Prints the secret. If the shell has redirected the output to a file, that file is made private first. */
+function print(secret: string): void {
+  if (fstatSync(process.stdout.fd).isFile()) fchmodSync(process.stdout.fd, PRIVATE)
+  say(secret)
+}
+
+function writeNewFile(file: string, secret: string): void {
+  let descriptor: number
+  try {
+    descriptor = openSync(file, 'wx', PRIVATE)
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    const problem =
+      code === 'EEXIST' ? 'exists, and may be in use: name a new file' : `cannot be made: ${message}`
+    throw new Error(`${file} ${problem}`, { cause: error })
+  }
+  writeFileSync(descriptor, `${secret}\n`)
+  fsyncSync(descriptor)
+  closeSync(descriptor)
+}

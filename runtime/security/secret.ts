@@ -67,7 +67,7 @@ export function readSecretFile(path: string): ClusterSecret {
   const secret = Buffer.from(text.trim(), 'utf8')
   if (secret.length < BYTES_MIN)
     throw new Error(
-      `--secret-file ${path}: ${secret.length} bytes are too few to be a secret, ${BYTES_MIN} the least; \`catenary secret\` prints one`,
+      `--secret-file ${path}: ${secret.length} bytes are too few to be a secret, ${BYTES_MIN} the least; \`catenary secret FILE\` makes one`,
     )
   if (secret.length > BYTES_MAX)
     throw new Error(`--secret-file ${path}: more than ${BYTES_MAX} bytes: is it that file?`)
