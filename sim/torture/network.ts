@@ -24,6 +24,8 @@ export class Network {
   readonly #id = process.pid
   readonly #subnet: number
   readonly #names: readonly string[]
+  /** The addresses that `assign` has given, by the name of the process. */
+  readonly #assigned = new Map<string, string>()
   readonly #cleanUp = () => this.#remove()
 
   private constructor(names: readonly string[], subnet: number) {
@@ -82,7 +84,9 @@ export class Network {
   }
 
   #addressOf(name: string): string {
-    return this.#address(name === 'clients' ? -1 : this.#names.indexOf(name), 'own')
+    return (
+      this.#assigned.get(name) ?? this.#address(name === 'clients' ? -1 : this.#names.indexOf(name), 'own')
+    )
   }
 
   async #build(): Promise<void> {
@@ -120,6 +124,19 @@ export class Network {
   site(name: string): LocalSite {
     const launcher = ['nsenter', `--net=${NAMESPACES}/${this.#namespace(name)}`]
     return { host: this.#addressOf(name), launcher }
+  }
+
+  /**
+   * Gives a process another address, which it uses for all its connections. The other namespaces can reach
+   * that address, but the calling process cannot. So any address will do, even one that this machine uses.
+   */
+  async assign(name: string, address: string): Promise<void> {
+    const own = this.#namespace(name)
+    const router = this.#address(this.#names.indexOf(name), 'router')
+    await ip('-n', own, 'addr', 'add', `${address}/32`, 'dev', 'net')
+    await ip('-n', own, 'route', 'replace', 'default', 'via', router, 'src', address)
+    await ip('-n', this.#hub, 'route', 'add', `${address}/32`, 'via', this.#addressOf(name))
+    this.#assigned.set(name, address)
   }
 
   /**

@@ -1,0 +1,66 @@
+/**
+ * Reads the examples of a Markdown page. An example is a code block in the language `sh`, `js` or `ts`.
+ *
+ * - A command runs on 10.0.0.1, unless it has `--host 10.0.0.N` or the comment `# on 10.0.0.N`. On a line of
+ *   its own, that comment holds for the rest of the block.
+ * - A block is not run if the line above it is `<!-- not run: the reason -->`.
+ */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+export const FIRST_HOST = '10.0.0.1'
+
+export interface Command {
+  readonly host: string
+  /** The command on one line, without its comment. */
+  readonly text: string
+}
+
+export interface Example {
+  /** Title of the section (`##`) that contains the example. It is empty above the first section. */
+  readonly section: string
+  /** The text between the previous example and this one. */
+  readonly introduction: string
+  readonly language: string
+  readonly code: string
+  readonly reasonNotRun: string | null
+}
+
+const BLOCK = /^ *```(\w*).*\n([\s\S]*?)^ *```$/gm
+const PROGRAMS = /^(sh|bash|shell|console|js|javascript|ts|typescript)$/
+const COMMENT = /(?:^|\s+)#.*$/
+
+export function examplesOf(page: string): Example[] {
+  const markdown = readFileSync(join(import.meta.dirname, '..', '..', page), 'utf8')
+  const examples: Example[] = []
+  let section = ''
+  let from = 0
+  for (const { 0: block, 1: language = '', 2: code = '', index } of markdown.matchAll(BLOCK)) {
+    if (!PROGRAMS.test(language)) continue
+    const introduction = markdown.slice(from, index)
+    from = index + block.length
+    section = [...introduction.matchAll(/^## (.*)$/gm)].at(-1)?.[1] ?? section
+    const reasonNotRun = /<!-- not run: (.+) -->\s*$/.exec(introduction)?.[1] ?? null
+    examples.push({ section, introduction, language, code, reasonNotRun })
+  }
+  return examples
+}
+
+/** Returns the first example after `text`. */
+export function exampleBelow(text: string, page = 'docs/OPERATIONS.md'): Example {
+  const example = examplesOf(page).find(({ introduction }) => introduction.includes(text))
+  if (example === undefined) throw new Error(`${page} has no example below "${text}"`)
+  return example
+}
+
+export function commandsOf({ code }: Example): Command[] {
+  const commands: Command[] = []
+  let current = FIRST_HOST
+  for (const line of code.replaceAll(/\\\n\s*/g, '').split('\n')) {
+    const text = line.replace(COMMENT, '').trim()
+    const named = /# on (10\.0\.0\.\d)\b/i.exec(line)?.[1] ?? /--host (10\.0\.0\.\d)\b/.exec(text)?.[1]
+    if (text === '') current = named ?? current
+    else commands.push({ host: named ?? current, text })
+  }
+  return commands
+}
