@@ -3,6 +3,7 @@
 import type { Condition, Consistency, Expiry, WriteCommand } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
+import { isBytes } from '../protocol/is-bytes.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import type { Arguments } from '../protocol/programs.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/events.ts'
@@ -68,14 +69,13 @@ export function toPrefix(prefix: Bytes): Key {
 
 function toByteString(text: Bytes, what: string): string {
   if (typeof text === 'string') return ASCII.test(text) ? text : Buffer.from(text, 'utf8').toString('latin1')
-  if (text instanceof Uint8Array)
-    return Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1')
+  if (isBytes(text)) return Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1')
   throw badArgument(`${what} is a string or a Uint8Array, not ${typeof text}`)
 }
 
 /** @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
 export function toValue(value: Bytes): Uint8Array {
-  if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
+  if (typeof value !== 'string' && !isBytes(value)) {
     throw badArgument(`a value is a string or a Uint8Array, not ${typeof value}`)
   }
   const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value

@@ -22,6 +22,7 @@ import {
   toTimeout,
 } from './arguments.ts'
 import type { Destination, OperationResult, ReadPolicy } from './core/events.ts'
+import { traced } from './diagnostics.ts'
 import type { Engine } from './engine.ts'
 import type { Fields } from './fields.ts'
 import { checkFields } from './option-fields.ts'
@@ -143,7 +144,7 @@ export class Calls {
 
   /** Checks the options of a call, and submits its write. If anything throws, the promise rejects. */
   write<Outcome>(
-    call: { readonly name: string; readonly fields: Fields<CallOptions> },
+    call: { readonly name: string; readonly key: unknown; readonly fields: Fields<CallOptions> },
     options: CallOptions,
     command: () => WriteCommand,
     outcome: (result: WriteResult) => Outcome,
@@ -152,7 +153,7 @@ export class Calls {
       checkFields(call.name, options, call.fields)
       return command()
     }
-    return this.#submitWrite(options, checked, outcome)
+    return traced(call.name, call.key, () => this.#submitWrite(options, checked, outcome))
   }
 
   #submitWrite<Outcome>(

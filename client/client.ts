@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events'
 import type { CollectionType } from '../protocol/collections.ts'
 import type { WriteCommand } from '../protocol/commands.ts'
 import {
@@ -18,7 +19,9 @@ import {
   toValue,
 } from './arguments.ts'
 import { Calls } from './calls.ts'
+import { type ClientEvents, EventReporter } from './client-events.ts'
 import type { OperationResult, ReadPolicy } from './core/events.ts'
+import { traced } from './diagnostics.ts'
 import type { Engine } from './engine.ts'
 import { Hash } from './hash.ts'
 import { KeyCommands, type Member, type MembersOptions, scanMembers } from './key-commands.ts'
@@ -65,13 +68,17 @@ const WATCH_PAUSE_MS = 100
  *   was overloaded for the whole time. The outcome is definite: slow down, and try again.
  * - `TIMEOUT`, `CONNECTION_LOST`: no answer. A write may have happened, unless the outcome is definite.
  * - `CLOSED`: `close` was called.
+ *
+ * The client is an `EventEmitter` with the events of `ClientEvents`.
  */
-export class Client {
+export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: Engine
   readonly #calls: Calls
 
-  /** Applications do not call this constructor. They get a client from `connect`. */
+  /** Applications do not call this constructor. They get a client from `connect`. @internal */
   constructor(options: { engine: Engine; timeoutMs: number; readPolicy: ReadPolicy }) {
+    super()
+    options.engine.observer = new EventReporter(options.engine, this)
     this.#engine = options.engine
     this.#calls = new Calls(options)
   }
@@ -113,6 +120,10 @@ export class Client {
    * if (user !== null) await client.put('user:42', next(user.text()), { ifVersion: user.version })
    */
   get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<StoredValue | null> {
+    return traced('get', key, () => this.#get(key, options))
+  }
+
+  #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
     return new Promise((resolve, reject) => {
       checkFields('get', options, GET)
       const done = (result: OperationResult) => resolve(valuesOf(result)[0] ?? null)
@@ -134,8 +145,10 @@ export class Client {
    */
   async getMany(keys: readonly Bytes[], options: GetOptions = NO_OPTIONS): Promise<(StoredValue | null)[]> {
     if (!Array.isArray(keys)) throw badArgument('getMany: the keys are an array')
-    checkFields('getMany', options, GET)
-    return this.#calls.readMany(keys, options)
+    return traced('getMany', keys[0], async () => {
+      checkFields('getMany', options, GET)
+      return this.#calls.readMany(keys, options)
+    })
   }
 
   /**
@@ -163,7 +176,7 @@ export class Client {
       expiry: toExpiry(options),
       condition: toCondition(options),
     })
-    return this.#calls.write({ name: 'put', fields: PUT }, options, command, outcomeOf)
+    return this.#calls.write({ name: 'put', key, fields: PUT }, options, command, outcomeOf)
   }
 
   /**
@@ -178,7 +191,7 @@ export class Client {
       key: toKey(key),
       condition: toCondition(options),
     })
-    return this.#calls.write({ name: 'delete', fields: DELETE }, options, command, outcomeOf)
+    return this.#calls.write({ name: 'delete', key, fields: DELETE }, options, command, outcomeOf)
   }
 
   /**
@@ -203,7 +216,7 @@ export class Client {
       return { type: 'put', key: toKey(key), value: toValue(next), expiry, condition }
     }
     return this.#calls.write(
-      { name: 'compareAndSet', fields: next === null ? CALL : REPLACE },
+      { name: 'compareAndSet', key, fields: next === null ? CALL : REPLACE },
       options,
       command,
       outcomeOf,
@@ -221,7 +234,7 @@ export class Client {
    */
   append(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'append', fields: CALL },
+      { name: 'append', key, fields: CALL },
       options,
       () => ({ type: 'append', key: toKey(key), value: toValue(value) }),
       versionOf,
@@ -231,7 +244,7 @@ export class Client {
   /** Adds bytes to the beginning of a value, and is otherwise like `append`. */
   prepend(key: Bytes, value: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'prepend', fields: CALL },
+      { name: 'prepend', key, fields: CALL },
       options,
       () => ({ type: 'prepend', key: toKey(key), value: toValue(value) }),
       versionOf,
@@ -252,7 +265,7 @@ export class Client {
    */
   increment(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'increment', fields: CALL },
+      { name: 'increment', key, fields: CALL },
       options,
       () => ({ type: 'increment', key: toKey(key), by: toAmount(by) }),
       numberOf,
@@ -262,7 +275,7 @@ export class Client {
   /** Subtracts, and is otherwise like `increment`. */
   decrement(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
     return this.#calls.write(
-      { name: 'decrement', fields: CALL },
+      { name: 'decrement', key, fields: CALL },
       options,
       () => ({ type: 'increment', key: toKey(key), by: -toAmount(by) }),
       numberOf,
@@ -287,7 +300,7 @@ export class Client {
       expiry: toExpiry(options),
     })
     return this.#calls.write(
-      { name: 'getAndSet', fields: value === null ? CALL : REPLACE },
+      { name: 'getAndSet', key, fields: value === null ? CALL : REPLACE },
       options,
       command,
       (result) => readsOf(result)[0] ?? null,
@@ -305,7 +318,7 @@ export class Client {
   expire(key: Bytes, when: Moment | null, options: CallOptions = NO_OPTIONS): Promise<boolean> {
     const command = () => toExpireCommand(toKey(key), when)
     return this.#calls.write(
-      { name: 'expire', fields: CALL },
+      { name: 'expire', key, fields: CALL },
       options,
       command,
       (result) => result.type === 'written',
@@ -333,7 +346,8 @@ export class Client {
       this.#calls.checkOneChain(keys)
       return built
     }
-    return this.#calls.write({ name: 'transaction', fields: CALL }, options, command, (result) =>
+    const key = transaction?.compare?.[0]?.key ?? transaction?.read?.[0] ?? transaction?.write?.[0]?.key
+    return this.#calls.write({ name: 'transaction', key, fields: CALL }, options, command, (result) =>
       transactionOutcomeOf(result, (transaction.write?.length ?? 0) > 0),
     )
   }
@@ -370,6 +384,7 @@ export class Client {
   /**
    * Returns an object that sends Redis commands for one key. It exists for the `catenary` command-line tool.
    * Applications cannot call this static method, because the package exports the class only as a type.
+   * @internal
    */
   static commandsOn(client: Client, key: Bytes): KeyCommands {
     return client.#commandsOn(key)
@@ -399,7 +414,11 @@ export class Client {
    *   { keys: ['hits:42'], args: ['60000'] },
    * )
    */
-  async script(source: string, options: ScriptOptions = {}): Promise<ScriptValue> {
+  script(source: string, options: ScriptOptions = {}): Promise<ScriptValue> {
+    return traced('script', options?.keys?.[0], () => this.#script(source, options))
+  }
+
+  async #script(source: string, options: ScriptOptions): Promise<ScriptValue> {
     checkFields('script', options, SCRIPT)
     const { keys = [], args = [], ...how } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
@@ -428,7 +447,9 @@ export class Client {
     const scan = scanAll(
       this.#engine,
       (chain, after, lastMove) =>
-        this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: pageSize, lastMove }, options),
+        traced('scan', prefix, () =>
+          this.#calls.ask(chain, { type: 'scan', prefix: from, after, limit: pageSize, lastMove }, options),
+        ),
       { timers: this.#engine.loop.timers, patienceMs: this.#calls.timeoutOf(options) },
     )
     for await (const { key, value, committed } of scan) yield new ScanItem(key, value, committed)
@@ -488,7 +509,9 @@ export class Client {
    */
   async status(options: CallOptions = NO_OPTIONS): Promise<ServerStatus[]> {
     checkFields('status', options, CALL)
-    return Promise.all(this.#engine.servers.map((server) => this.#calls.status(server, options)))
+    return traced('status', null, () =>
+      Promise.all(this.#engine.servers.map((server) => this.#calls.status(server, options))),
+    )
   }
 
   /**

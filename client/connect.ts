@@ -178,7 +178,7 @@ function dialler(options: ConnectOptions): OpenTransport {
   return (events) => openClientTransport({ transport, self, cluster, events, unref: true, ...security })
 }
 
-/** Connects over a transport that the caller provides. */
+/** Connects over a transport that the caller provides. @internal */
 export async function connectOver(options: ConnectOptions, open: OpenTransport): Promise<Client> {
   const timeoutMs = toTimeout(options.timeoutMs ?? TIMEOUT_MS)
   const readPolicy = toPolicy(options.readPolicy ?? 'spread')
@@ -188,6 +188,7 @@ export async function connectOver(options: ConnectOptions, open: OpenTransport):
 /**
  * Starts an `Engine`, the callback-based layer below `Client`. A load generator uses the engine directly, to
  * avoid the cost of a promise per operation.
+ * @internal
  */
 export async function startEngine(options: ConnectOptions, open = dialler(options)): Promise<Engine> {
   const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits } = options

@@ -30,6 +30,16 @@ export interface Waiter {
   failed(error: StoreError): void
 }
 
+/** Hears of the engine's connections and maps. It must not call the engine back, except to read from it. */
+export interface EngineObserver {
+  /** While this is true, the engine looks for changes every second, even if it is idle. */
+  readonly hasListeners: boolean
+  /** A server of the map cannot be reached. The call repeats with each failed attempt. */
+  onDown(server: string, reason: string): void
+  onAnswer(server: string): void
+  onMap(configs: readonly ChainConfig[]): void
+}
+
 /** How often an idle client checks whether it should request a map. */
 const SLOW_TICK_MS = 700
 
@@ -62,6 +72,7 @@ export class Engine implements ClientOutbox {
   #refused: string[] = []
   /** Why the last connection ended or could not be made. */
   lastFailure: Error | undefined = undefined
+  observer: EngineObserver | null = null
   /** Whether the last connection failed because nothing listens at its address. */
   wasRefused = false
   #whenReady: {
@@ -105,9 +116,7 @@ export class Engine implements ClientOutbox {
   start(transport: Transport, timeoutMs: number, { endsIfRefused = false } = {}): Promise<boolean> {
     this.#transport = transport
     for (const [peer, address] of this.#bootstrap) transport.setAddress(peer, address)
-    this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () =>
-      step(this.#state, { type: 'slow-tick', nowMs: this.#now() }, this),
-    )
+    this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () => this.#onSlowTick())
     this.#slowTicker.unref?.()
     return new Promise((ready, refused) => {
       this.#whenReady = { atMostMs: this.loop.timers.nowMs() + timeoutMs, endsIfRefused, ready, refused }
@@ -126,6 +135,10 @@ export class Engine implements ClientOutbox {
   /** The id of the cluster that this client uses, or null while it is not known yet. */
   get clusterId(): string | null {
     return this.#state.routing.clusterId
+  }
+
+  get isClosed(): boolean {
+    return this.#state.closed
   }
 
   get servers(): ServerId[] {
@@ -251,7 +264,10 @@ export class Engine implements ClientOutbox {
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
           this.lastFailure = new StoreError('OTHER_CLUSTER', `${from}: ${message.failure.message}`)
         step(this.#state, { type: 'message', nowMs, from, message }, this)
+        if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
+          this.observer?.onMap(this.configs)
       }
+      if (!this.#state.inOtherCluster.has(from)) this.observer?.onAnswer(from)
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
       this.#dropLink(from, error)
@@ -271,6 +287,8 @@ export class Engine implements ClientOutbox {
 
   #onDown(peer: string, reason: string, isRefused = false): void {
     this.lastFailure = new Error(reason)
+    // We close connections ourselves to bootstrap peers, and to servers that have left the map.
+    if (this.#addresses.has(peer)) this.observer?.onDown(peer, reason)
     this.wasRefused = isRefused
     step(this.#state, { type: 'down', nowMs: this.#now(), peer, reason }, this)
   }
@@ -290,6 +308,12 @@ export class Engine implements ClientOutbox {
 
   #startTicking(): void {
     this.#ticker ??= this.loop.timers.every(CLIENT_TICK_MS, () => this.#onTick())
+  }
+
+  #onSlowTick(): void {
+    // The servers are asked for the map in rotation. So this also finds those that have died or returned.
+    if (this.observer?.hasListeners) this.#state.mapWanted = true
+    step(this.#state, { type: 'slow-tick', nowMs: this.#now() }, this)
   }
 
   #onTick(): void {

@@ -3,6 +3,7 @@
  * would turn a conditional write into an unconditional one. A caller in plain JavaScript has no compiler that
  * notices such mistakes.
  */
+import { isBytes } from '../protocol/is-bytes.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
 
 export type Kind =
@@ -66,7 +67,7 @@ function kindOf(value: unknown): string {
   if (typeof value !== 'object') return typeof value
   if (value === null) return 'null'
   if (Object.getPrototypeOf(value) === Object.prototype) return 'object'
-  if (value instanceof Uint8Array) return 'bytes'
+  if (isBytes(value)) return 'bytes'
   if (Object.prototype.toString.call(value) === '[object Date]') return 'date'
   if (Array.isArray(value)) return 'array'
   // A Map, a Set or a promise has no enumerable fields, so it would otherwise pass as an empty object.

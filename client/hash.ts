@@ -1,3 +1,4 @@
+import { isBytes } from '../protocol/is-bytes.ts'
 import { type Bytes, badArgument, toAmount, toValue } from './arguments.ts'
 import {
   type KeyCommand,
@@ -29,7 +30,7 @@ const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a nam
 export class Hash {
   readonly #commands: KeyCommands
 
-  /** Applications do not call this constructor. They call `client.hash(key)`. */
+  /** Applications do not call this constructor. They call `client.hash(key)`. @internal */
   constructor(commands: KeyCommands) {
     this.#commands = commands
   }
@@ -81,7 +82,7 @@ export class Hash {
     second: Bytes | CallOptions = NO_OPTIONS,
     third: CallOptions = NO_OPTIONS,
   ): Promise<number> {
-    const isOne = typeof first === 'string' || first instanceof Uint8Array
+    const isOne = typeof first === 'string' || isBytes(first)
     const fields: HashFields = isOne ? [[first, second as Bytes]] : first
     if (!isOne && third !== NO_OPTIONS) throw badArgument('set: the options follow the fields')
     const options = isOne ? third : (second as CallOptions)
@@ -100,7 +101,7 @@ export class Hash {
 
   /** Deletes one field, or several atomically. Returns how many of them existed. */
   async delete(fields: Bytes | readonly Bytes[], options: CallOptions = NO_OPTIONS): Promise<number> {
-    const all = typeof fields === 'string' || fields instanceof Uint8Array ? [fields] : fields
+    const all = typeof fields === 'string' || isBytes(fields) ? [fields] : fields
     if (!Array.isArray(all)) throw badArgument('delete: name a field, or an array of fields')
     if (all.length === 0) return 0
     return (await this.#commands.write([['HDEL', ...all]], options)) as number

@@ -2,6 +2,7 @@ import { COLLECTIONS, type CollectionType } from '../protocol/collections.ts'
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { type Bytes, badArgument, PAGE_SIZE_MAX } from './arguments.ts'
+import { traced } from './diagnostics.ts'
 import type { Fields } from './fields.ts'
 import { CALL, checkFields, GET } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
@@ -32,10 +33,12 @@ export class KeyCommands {
     this.#run = run
   }
 
-  async read(command: KeyCommand, options: GetOptions): Promise<unknown> {
-    checkFields(command[0], options, GET)
-    const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
-    return this.#valueIn(reply, 'BAD_ARGUMENT')
+  read(command: KeyCommand, options: GetOptions): Promise<unknown> {
+    return traced(command[0], this.#key, async () => {
+      checkFields(command[0], options, GET)
+      const [reply] = await this.#run([this.#requestOf(command)], { writes: false, ...options })
+      return this.#valueIn(reply, 'BAD_ARGUMENT')
+    })
   }
 
   /**
@@ -44,15 +47,18 @@ export class KeyCommands {
    * @param refusal - the error code to throw if the server rejects an argument.
    * @returns the reply to the last command.
    */
-  async write(
+  write(
     commands: readonly KeyCommand[],
     options: CallOptions,
     refusal: ErrorCode = 'BAD_ARGUMENT',
   ): Promise<unknown> {
-    checkFields(commands.at(-1)?.[0] ?? '', options, CALL)
-    const requests = commands.map((command) => this.#requestOf(command))
-    const replies = await this.#run(requests, { writes: true, ...options })
-    return replies.map((reply) => this.#valueIn(reply, refusal)).at(-1)
+    const name = commands.at(-1)?.[0] ?? ''
+    return traced(name, this.#key, async () => {
+      checkFields(name, options, CALL)
+      const requests = commands.map((command) => this.#requestOf(command))
+      const replies = await this.#run(requests, { writes: true, ...options })
+      return replies.map((reply) => this.#valueIn(reply, refusal)).at(-1)
+    })
   }
 
   #requestOf([command, ...args]: KeyCommand): readonly Bytes[] {

@@ -1,6 +1,8 @@
+import { performance } from 'node:perf_hooks'
+import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers'
 import type { EventLoop, Timer, Timers } from '../protocol/timers.ts'
 
-/** The real clock and timers of Node.js. */
+/** The real clock and timers of Node.js. Fake timers in a test replace only the globals, not these. */
 export const nodeTimers: Timers = {
   nowMs: () => performance.now(),
   after(ms: number, run: () => void): Timer {

@@ -21,6 +21,7 @@ export class StoredValue {
   readonly committed: boolean
   readonly #expiresAtWallMs: number
 
+  /** @internal */
   constructor({ value, version, expiresAtWallMs }: Versioned, committed: boolean) {
     const root = rootOf(value)
     this.type = root?.type ?? 'string'
@@ -52,6 +53,7 @@ export class ScanItem extends StoredValue {
   readonly key: string
   readonly #keyBytes: string
 
+  /** @internal */
   constructor(keyBytes: string, versioned: Versioned, committed: boolean) {
     super(versioned, committed)
     this.#keyBytes = keyBytes

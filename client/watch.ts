@@ -50,6 +50,7 @@ export class Change {
   readonly #fieldBytes: string | null
   readonly #expiresAtWallMs: number
 
+  /** @internal */
   constructor({ chain, change, snapshot }: FeedItem) {
     const { key, field, value } = change
     this.chain = chain
@@ -96,7 +97,7 @@ export class Change {
 export class Watch implements AsyncIterableIterator<Change, void, void> {
   readonly #feed: ChangeFeed
 
-  /** Applications do not call this constructor. They call `client.watch`. */
+  /** Applications do not call this constructor. They call `client.watch`. @internal */
   constructor(starts: readonly FeedStart[], ports: Omit<FeedPorts, 'waitMs'>) {
     this.#feed = new ChangeFeed(starts, { waitMs: WAIT_MS, ...ports })
   }

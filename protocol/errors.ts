@@ -1,3 +1,5 @@
+import { shareAcrossCopies } from './shared-class.ts'
+
 /**
  * All errors that can occur in normal operation, as opposed to bugs. Clients match on the code, never on the
  * message. The client's retries, the linearizability checker and the reference documentation all use this
@@ -51,9 +53,14 @@ export const isErrorCode = (code: unknown): code is ErrorCode =>
 /**
  * An error that can occur in normal operation, such as a timeout. `outcome` tells whether the operation may
  * have happened all the same.
+ *
+ * `instanceof` holds for the errors of both packages, `catenary` and `catenary-client`, whether they were
+ * imported or required.
  */
 export class StoreError extends Error {
+  /** Says what went wrong. Match on the code, never on the message. */
   readonly code: ErrorCode
+  /** `definite`: the operation did not happen and never will. `indefinite`: only a read can tell. */
   readonly outcome: 'definite' | 'indefinite'
 
   constructor(
@@ -67,3 +74,5 @@ export class StoreError extends Error {
     this.outcome = options?.outcome ?? ERRORS[code].outcome
   }
 }
+
+shareAcrossCopies(StoreError, 'catenary.StoreError')

@@ -1,3 +1,5 @@
+import { clearImmediate, setImmediate } from 'node:timers'
+
 /**
  * An object that queues output during an iteration of the event loop, and writes it when the iteration ends.
  */

@@ -1,3 +1,5 @@
+import { performance } from 'node:perf_hooks'
+import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers'
 import type { Msg, NatsConnection } from 'nats'
 import { ANYBODY } from '../protocol/access.ts'
 import { StoreError } from '../protocol/errors.ts'
@@ -6,6 +8,7 @@ import type { Transport, TransportEvents, TransportLimits } from '../protocol/tr
 import { checkNodeName, TRANSPORT_LIMITS } from '../protocol/transport.ts'
 import { mismatchText, VERSIONS, type Versions } from '../protocol/versions.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
+import { inMicrotask } from './microtask.ts'
 import { connectNats } from './nats-connect.ts'
 import { type Envelope, encodeBye, encodeMessage } from './nats-envelope.ts'
 import { NatsInbox } from './nats-inbox.ts'
@@ -320,7 +323,7 @@ class NatsTransport implements Transport {
   }
 
   #reportDown(peer: string, reason: string): void {
-    queueMicrotask(() => {
+    inMicrotask(() => {
       if (!this.#closed) this.#options.events.onDown(peer, reason)
     })
   }

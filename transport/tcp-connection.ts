@@ -1,4 +1,6 @@
 import type { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import { ANYBODY, type Principal } from '../protocol/access.ts'
 import {
   decodeHello,
@@ -14,6 +16,7 @@ import {
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { HeldBytes } from './held-bytes.ts'
 import type { IterationFlusher } from './iteration-flusher.ts'
+import { inMicrotask } from './microtask.ts'
 import { tlsFailureText, unexpectedTlsIn } from './tls-mistakes.ts'
 
 /**
@@ -230,7 +233,7 @@ export class TcpConnection {
   giveUp(reason: string): void {
     if (this.#over || this.#failure !== '') return
     this.#failLater(reason)
-    queueMicrotask(() => {
+    inMicrotask(() => {
       if (!this.#over) this.#events.onProtocolError(reason)
     })
   }

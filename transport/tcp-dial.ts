@@ -3,6 +3,8 @@
  * adds incoming connections.
  */
 
+import { performance } from 'node:perf_hooks'
+import { clearTimeout, setTimeout } from 'node:timers'
 import { ANYBODY, MEMBER } from '../protocol/access.ts'
 import { addressText } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
@@ -13,6 +15,7 @@ import { backoffMs } from './backoff.ts'
 import { dialSocket } from './dial-socket.ts'
 import { DiallerProof } from './dialler-proof.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
+import { inMicrotask } from './microtask.ts'
 import { type Credentials, Prover } from './node-scram.ts'
 import { TcpConnection } from './tcp-connection.ts'
 import { isTlsRefusal, tlsFailureText, unexpectedTlsIn } from './tls-mistakes.ts'
@@ -122,7 +125,7 @@ export class TcpDialTransport implements Transport {
    * Calls `onDown` in a microtask, because events must not be emitted from inside a method of the transport.
    */
   #reportDown(peer: string, reason: string): void {
-    queueMicrotask(() => {
+    inMicrotask(() => {
       if (!this.closed) this.dialler.events.onDown(peer, reason)
     })
   }
@@ -323,7 +326,7 @@ class TcpLink {
     this.#dialNotBeforeMs =
       performance.now() + backoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
     this.#reset()
-    queueMicrotask(() => {
+    inMicrotask(() => {
       if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isRefused)
     })
   }

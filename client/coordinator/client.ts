@@ -23,6 +23,7 @@ export type {
   ZnodeAcl,
   ZnodeData,
 } from './api.ts'
+export { CoordinatorError, type CoordinatorErrorCode, isCoordinatorError } from './errors.ts'
 
 /**
  * Opens a session with a coordinator ensemble, ours or Apache ZooKeeper's. Returns at once; requests wait

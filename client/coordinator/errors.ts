@@ -1,3 +1,4 @@
+import { shareAcrossCopies } from '../../protocol/shared-class.ts'
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../protocol/zookeeper/errors.ts'
 
 interface ErrorRow {
@@ -76,6 +77,8 @@ export class CoordinatorError extends Error {
     this.index = options.index ?? null
   }
 }
+
+shareAcrossCopies(CoordinatorError, 'catenary.CoordinatorError')
 
 /** Creates the error for a server's numeric error code. */
 export function errorOf(number: number, what: string, index?: number): CoordinatorError {

@@ -1,5 +1,6 @@
 import type { Address } from '../../protocol/transport.ts'
 import { connectedEvent, dialSocket } from '../../transport/dial-socket.ts'
+import { inMicrotask } from '../../transport/microtask.ts'
 import { tlsFailureText, unexpectedTlsIn } from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { endWithBug } from '../node-bug.ts'
@@ -36,12 +37,12 @@ function dial(address: Address, tls: TlsSource | null, events: LinkEvents): Link
   })
   socket.on('close', () => events.onClose(reason))
   return {
-    /** Sends everything that is written in one iteration of the event loop together. */
+    /** Sends everything that is written before the next microtask together. */
     write(bytes) {
       if (!corked) {
         corked = true
         socket.cork()
-        process.nextTick(() => {
+        inMicrotask(() => {
           corked = false
           socket.uncork()
         })

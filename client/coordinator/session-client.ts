@@ -1,3 +1,4 @@
+import { isBytes } from '../../protocol/is-bytes.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
 import { ADD_WATCH_MODES, WATCHER_TYPES } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
@@ -407,7 +408,7 @@ function int32(version: number): number {
 
 function bytesOf(data: ZnodeData): Uint8Array | null {
   if (typeof data === 'string') return encoder.encode(data)
-  if (data === null || data instanceof Uint8Array) return data
+  if (data === null || isBytes(data)) return data
   throw new CoordinatorError(
     'BAD_ARGUMENTS',
     `the data of a znode is a string, bytes or null, not ${typeof data}`,

@@ -12,17 +12,30 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }))
 const manifest = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'))
 
 const PROGRAM = `
+import { createRequire } from 'node:module'
 import { connect, StoreError } from 'catenary-client'
-import { coordinator } from 'catenary-client/coordinator'
+import { coordinator, CoordinatorError } from 'catenary-client/coordinator'
 import { acquireLock } from 'catenary-client/recipes'
 const error = await connect({ servers: ['127.0.0.1:1'], connectTimeoutMs: 200 }).catch((error) => error)
 console.log(error instanceof StoreError, typeof coordinator, typeof acquireLock)
+
+const require = createRequire(import.meta.url)
+const required = require('catenary-client')
+console.log(required.StoreError !== StoreError, error instanceof required.StoreError)
+console.log(typeof require('catenary-client/recipes').acquireLock)
+try {
+  require('catenary-client/coordinator').coordinator({ servers: '' })
+} catch (other) {
+  console.log(other instanceof CoordinatorError, other instanceof StoreError)
+}
+class Mine extends StoreError {}
+console.log(error instanceof Mine, new Mine('CLOSED', '') instanceof Mine, null instanceof StoreError)
 `
 
-test('the client is a small package of its own that works without the rest', () => {
+test('the client is a small package of its own that works without the rest, imported or required', () => {
   const run = (program: string, ...args: string[]) =>
     execFileSync(program, args, { cwd: join(ROOT, 'client'), encoding: 'utf8' })
-  const [packed] = JSON.parse(run('npm', 'pack', '--json', '--pack-destination', directory))
+  const [packed] = JSON.parse(run('npm', 'pack', '--silent', '--json', '--pack-destination', directory))
   expect(packed.unpackedSize).toBeLessThan(1_000_000)
   const { dependencies = {}, version } = manifest('client/package.json')
   expect(Object.keys(dependencies).length).toBeLessThanOrEqual(2)
@@ -38,5 +51,11 @@ test('the client is a small package of its own that works without the rest', () 
     cwd: directory,
     encoding: 'utf8',
   })
-  expect(said.trim()).toBe('true function function')
+  expect(said.trim().split('\n')).toEqual([
+    'true function function',
+    'true true',
+    'function',
+    'true false',
+    'false true false',
+  ])
 })

@@ -1,0 +1,52 @@
+// Builds the files that the `exports` of a package name, after the compiler has written the declarations.
+// - Code: `.cjs` files, because Jest cannot load ES modules by default. With `--esm`, `.js` files too.
+// - Types: they are published once, as `.d.cts` files. The `.d.mts` file of each entry exports them again.
+// Usage, in the folder of the package: node scripts/build-exports.mjs [--esm]
+
+import { readFileSync, writeFileSync } from 'node:fs'
+import { basename, dirname, isAbsolute, join, relative } from 'node:path'
+import { parseArgs } from 'node:util'
+import { build } from 'rolldown'
+
+const SOURCES = join(import.meta.dirname, '..')
+const RELATIVE_IMPORT = /((?:from |import\()['"])(\.[^'"]*)\.[jt]s(?=['"])/g
+
+const { esm } = parseArgs({ options: { esm: { type: 'boolean', default: false } } }).values
+/** The entries as paths without an extension, such as `client/index`. */
+const entries = Object.values(JSON.parse(readFileSync('package.json', 'utf8')).exports)
+  .filter((entry) => entry.import !== undefined)
+  .map((entry) => relative('dist', entry.import.default).replace(/\.js$/, ''))
+
+await buildCode('cjs', 'cjs')
+if (esm) await buildCode('esm', 'js')
+buildTypes()
+
+function buildCode(format, extension) {
+  return build({
+    input: entries.map((entry) => join(SOURCES, `${entry}.ts`)),
+    platform: 'node',
+    external: (specifier) => !specifier.startsWith('.') && !isAbsolute(specifier),
+    experimental: { attachDebugInfo: 'none' },
+    output: {
+      format,
+      dir: 'dist',
+      // Each module keeps its path, so that a path relative to `import.meta.url` stays right.
+      preserveModules: true,
+      preserveModulesRoot: SOURCES,
+      entryFileNames: `[name].${extension}`,
+      comments: false,
+    },
+  })
+}
+
+function buildTypes() {
+  const modules = new Set(entries.map((entry) => join('dist', entry)))
+  for (const entry of modules) writeFileSync(`${entry}.d.mts`, `export * from './${basename(entry)}.cjs'\n`)
+  for (const module of modules) {
+    // `#private` would make the compiler take the copies of a class for different types. An application
+    // could then not pass a `Client` of `catenary/testing` to code that imports `catenary-client`.
+    const types = readFileSync(`${module}.d.ts`, 'utf8').replace(/^ *#private;\n/gm, '')
+    writeFileSync(`${module}.d.cts`, types.replace(RELATIVE_IMPORT, '$1$2.cjs'))
+    for (const [, , imported] of types.matchAll(RELATIVE_IMPORT)) modules.add(join(dirname(module), imported))
+  }
+}

@@ -1,0 +1,101 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { tracingChannel } from 'node:diagnostics_channel'
+import { once } from 'node:events'
+import { runInNewContext } from 'node:vm'
+import { expect, onTestFinished, test } from 'vitest'
+import { connect } from '../../client/connect.ts'
+import type { OperationMessage } from '../../client/diagnostics.ts'
+import { openTcp } from '../../transport/tcp.ts'
+import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
+
+/** Starts two fake servers on real sockets, and a client that records its events. */
+async function start() {
+  const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })]))
+  const listen = async (self: string, port = 0) => {
+    const options = { self, cluster: 'catenary', host: '127.0.0.1', port }
+    const server = await cluster.listen(self, (events) => openTcp({ events, ...options }))
+    onTestFinished(async () => server.close())
+    return server
+  }
+  const [n1, n2] = [await listen('n1'), await listen('n2')]
+  const addresses = { n1: { zone: 'z', ...n1.address }, n2: { zone: 'z', ...n2.address } }
+  cluster.map = { ...cluster.map, addresses }
+  const client = await connect({ servers: [`127.0.0.1:${n1.address.port}`] })
+  onTestFinished(() => client.close())
+  const events: string[] = []
+  client.on('disconnect', ({ server }) => events.push(`disconnect ${server}`))
+  client.on('reconnect', ({ server }) => events.push(`reconnect ${server}`))
+  client.on('reconfigure', ({ chain, epoch, members }) => events.push(`${chain} ${epoch} ${members}`))
+  return { cluster, client, events, n1, n2, listen }
+}
+
+test('an outage is told once, however many attempts fail, and so is its end', async () => {
+  const { client, events, n1, listen } = await start()
+  await client.put('k', 'v')
+  const { port } = n1.address
+  await n1.close()
+  await once(client, 'disconnect')
+  await expect(client.put('k', 'w', { timeoutMs: 200 })).rejects.toThrow()
+  await listen('n1', port)
+  await once(client, 'reconnect')
+  expect(events).toEqual(['disconnect n1', 'reconnect n1'])
+})
+
+test('an idle client hears of a reconfiguration, but not of the connections that it closes', async () => {
+  const { cluster, client, events, n1 } = await start()
+  await client.status()
+  const chains = [fakeChain({ chain: 'c0', servers: ['n1'], epoch: 2 })]
+  const addresses = { n1: { zone: 'z', ...n1.address } }
+  cluster.map = { ...cluster.map, chains, addresses }
+  await once(client, 'reconfigure')
+  await client.put('k', 'v')
+  expect(events).toEqual(['c0 2 n1'])
+})
+
+test('a listener may close the client, and no event follows', async () => {
+  const { cluster, client, events } = await start()
+  const share = (index: number) =>
+    fakeChain({ chain: `c${index}`, servers: ['n1', 'n2'], epoch: 2, share: [index, 2] })
+  cluster.map = { ...cluster.map, chains: [share(0), share(1)] }
+  await new Promise((closed) => client.on('reconfigure', () => closed(client.close())))
+  await new Promise((later) => setImmediate(later))
+  expect(events).toEqual(['c0 2 n1,n2'])
+})
+
+test('each operation is published with its key and outcome, in its caller’s context, without values', async () => {
+  const { client, cluster } = await start()
+  const { asyncEnd } = tracingChannel('catenary:operation')
+  const caller = new AsyncLocalStorage<string>()
+  const seen: (OperationMessage & { caller: string | undefined })[] = []
+  const record = (message: unknown) =>
+    seen.push({ caller: caller.getStore(), ...(message as OperationMessage) })
+  asyncEnd.subscribe(record)
+  onTestFinished(() => void asyncEnd.unsubscribe(record))
+
+  await caller.run('request', async () => {
+    await client.put(runInNewContext('new Uint8Array([107])'), 'secret')
+    await client.put('k', 'secret', { ifAbsent: true })
+    expect((await client.get('k'))?.text()).toBe('secret')
+    await client.getMany(['k', 'other'])
+    await client.transaction({ read: ['k'] })
+    for await (const item of client.scan({ prefix: 'k' })) expect(item.key).toBe('k')
+    await expect(client.increment('k')).rejects.toMatchObject({ code: 'NOT_A_NUMBER' })
+    await expect(client.get('')).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+    cluster.intercept = () => 'drop'
+    await expect(client.hash('h').set('f', 'secret', { timeoutMs: 50 })).rejects.toThrow()
+  })
+  expect(seen.map(({ operation, key, outcome }) => `${operation} ${key} ${outcome}`)).toEqual([
+    'put k ok',
+    'put k not-applied',
+    'get k ok',
+    'getMany k ok',
+    'transaction k ok',
+    'scan k ok',
+    'increment k failed',
+    'get  failed',
+    'HSET h indefinite',
+  ])
+  expect(new Set(seen.map((message) => message.caller))).toEqual(new Set(['request']))
+  expect(seen.filter((message) => Reflect.get(message, 'result') !== undefined)).toEqual([])
+  expect(seen.at(-1)?.error).toMatchObject({ code: 'TIMEOUT' })
+})
