@@ -7,7 +7,7 @@ export const demoCommand = command({
   describe:
     'Start a cluster on this machine, load real data, kill or slow its parts, and count what was lost',
   options: {
-    data: text('Keep the data in this directory. Default: a temporary one, removed at the end'),
+    data: text('Keep the data in this new directory. Default: a temporary one, removed at the end'),
     exit: flag('Exit at the end; the status says whether anything was lost'),
     durability: {
       choices: DURABILITIES,

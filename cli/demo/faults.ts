@@ -1,89 +1,75 @@
-/** The faults that the demo injects, and the measurement of their effect. */
+/** The faults of the demo. Each one ends when the cluster is complete again. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
-import type { Load, Stretch } from './load.ts'
-
-export interface FaultReport {
-  readonly what: string
-  readonly mix: string
-  readonly cost: Stretch
-  /** Time from the kill until every chain has all its members again. */
-  readonly wholeAfterMs: number
-}
+import { slowDown } from '../../sim/local-cluster/slow-down.ts'
 
 export interface Fault {
+  /** Says what happens, in a few words. */
   readonly what: string
-  readonly readShare: number
-  /** Chooses the processes to kill, just before the fault. */
-  victims(cluster: LocalCluster): Promise<string[]>
-  /** How long the processes stay dead. */
-  readonly downMs: number
+  /** Injects the fault, and repairs it. It may return a sentence about what the cluster did. */
+  suffer(): Promise<string | undefined>
 }
 
-const MIXED = 0.5
-const READ_MOSTLY = 0.95
+const SERVER_DOWN_MS = 1000
+/** This is longer than leases and sessions last, so the servers really go on without coordinators. */
+const COORDINATORS_DOWN_MS = 4000
+const SLOWER_TIMES = 20
+const RUN_MS = 10
+/** The demo goes on after this time, even if the slow member is still in the chain. */
+const REMOVED_WITHIN_MS = 20_000
 
-const memberAt = (position: (count: number) => number) => async (cluster: LocalCluster) => {
-  const chain = await cluster.chain()
-  const member = chain?.members[position(chain.members.length)]
-  return member === undefined ? [] : [member.server]
+/** Chooses one fault after another, each from the chain as the fault before has left it. */
+export async function* faultsOf(cluster: LocalCluster): AsyncGenerator<Fault> {
+  const memberAt = async (position: number) => {
+    const member = (await cluster.chain())?.members.at(position)
+    if (member === undefined) throw new Error(`the chain is incomplete; logs are in ${cluster.logDirectory}`)
+    return member.server
+  }
+  for (const [role, position] of Object.entries({ tail: -1, head: 0 })) {
+    const name = await memberAt(position)
+    yield { what: `kill -9 the ${role}, ${name}`, suffer: () => kill(cluster, [name], SERVER_DOWN_MS) }
+  }
+  const coordinators = cluster.coordinators.map(({ name }) => name)
+  yield { what: 'kill -9 all coordinators', suffer: () => kill(cluster, coordinators, COORDINATORS_DOWN_MS) }
+  const [witness, slow] = [await memberAt(0), await memberAt(1)]
+  yield {
+    what: `make ${slow} ${SLOWER_TIMES} times slower`,
+    suffer: () => throttle(cluster, { slow, witness }),
+  }
 }
 
-export const FAULTS: readonly Fault[] = [
-  { what: 'tail', readShare: READ_MOSTLY, downMs: 2000, victims: memberAt((count) => count - 1) },
-  { what: 'middle', readShare: MIXED, downMs: 2000, victims: memberAt(() => 1) },
-  { what: 'head', readShare: READ_MOSTLY, downMs: 2000, victims: memberAt(() => 0) },
-  {
-    what: 'Raft leader',
-    readShare: READ_MOSTLY,
-    downMs: 3000,
-    victims: async (cluster) => [(await cluster.leader()) ?? 'coordinator-1'],
-  },
-  {
-    what: 'all coordinators',
-    readShare: MIXED,
-    downMs: 10_000,
-    victims: async (cluster) => cluster.coordinators.map(({ name }) => name),
-  },
-]
+async function kill(cluster: LocalCluster, names: readonly string[], downMs: number): Promise<undefined> {
+  await Promise.all(names.map((name) => cluster.process(name).kill()))
+  await sleep(downMs)
+  for (const name of names) cluster.process(name).start()
+  if (!(await becomes(async () => (await cluster.manager()) !== null, 60_000)))
+    throw new Error(`the coordinators did not come back; logs are in ${cluster.logDirectory}`)
+  await cluster.untilWhole()
+}
 
-/** Kills processes with SIGKILL, starts them again, and waits until all chains are complete. */
-export async function suffer(
+/** Slows a member down until the coordinators have removed it from the chain, as `witness` reports it. */
+async function throttle(
   cluster: LocalCluster,
-  load: Load,
-  fault: Fault,
-  say: (text: string) => void,
-): Promise<FaultReport> {
-  load.readShare = fault.readShare
-  await sleep(1500)
-  const victims = await fault.victims(cluster)
-  load.cut()
-  const killedAt = performance.now()
-  say(`SIGKILL ${victims.join(', ')} (${fault.what})`)
-  await Promise.all(victims.map((name) => cluster.process(name).kill()))
-  await sleep(fault.downMs)
-  for (const name of victims) cluster.process(name).start()
-  say(`restarted ${victims.join(', ')}`)
-  await untilRestored(cluster, victims)
-  const wholeAfterMs = performance.now() - killedAt
-  const cost = load.cut()
-  say(`full strength ${(wholeAfterMs / 1000).toFixed(1)} s after the kill`)
-  const percent = Math.round(fault.readShare * 100)
-  return {
-    what: `${fault.what} (${victims.length === 1 ? victims[0] : `${victims.length} processes`})`,
-    mix: `${percent}/${100 - percent}`,
-    cost,
-    wholeAfterMs,
+  { slow, witness }: { slow: string; witness: string },
+): Promise<string> {
+  const { pid } = cluster.process(slow)
+  if (pid === null) throw new Error(`${slow} has stopped; logs are in ${cluster.logDirectory}`)
+  const isOut = async () => {
+    const [chain] = (await cluster.serverStatus(witness))?.configurations ?? []
+    return chain?.members.every(({ server }) => server !== slow) ?? false
   }
+  const startedMs = performance.now()
+  const cure = slowDown(pid, { times: SLOWER_TIMES, runMs: RUN_MS })
+  const wasRemoved = await becomes(isOut, REMOVED_WITHIN_MS).finally(cure)
+  const seconds = Math.round((performance.now() - startedMs) / 1000)
+  await cluster.untilWhole()
+  return wasRemoved
+    ? `The coordinators removed ${slow} after ${seconds} s, and took it back when it was well.`
+    : `The coordinators kept ${slow} for all ${seconds} s. They do that if the others are slow, too.`
 }
 
-async function untilRestored(cluster: LocalCluster, victims: readonly string[]): Promise<void> {
-  const areCoordinators = victims.some((name) =>
-    cluster.coordinators.some((process) => process.name === name),
-  )
-  for (let tries = 0; areCoordinators && (await cluster.leader()) === null; tries++) {
-    if (tries > 600) throw new Error('the coordinators did not elect a leader within 30 s')
-    await sleep(50)
-  }
-  await cluster.untilWhole({ timeoutMs: 60_000 })
+async function becomes(condition: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
+  for (const endMs = performance.now() + timeoutMs; performance.now() < endMs; await sleep(50))
+    if (await condition()) return true
+  return false
 }

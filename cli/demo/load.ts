@@ -1,26 +1,13 @@
-/** The demo's clients. They read and write without a pause, and remember every acknowledged write. */
+/** The demo's clients. They read and write all the time, and remember every acknowledged write. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, StoreError } from '../../client/index.ts'
 import type { CityRecord } from './cities.ts'
 
-/** The operation counts and the longest delays that the demo's clients measured in one period. */
-export interface Stretch {
-  reads: number
-  writes: number
-  errors: number
-  /** Longest time without a completed read. The next field is the same for writes. */
-  readStallMs: number
-  writeStallMs: number
-  /** Time of the slowest operation. */
+/** The time of the slowest read and of the slowest write in one period, and how many requests failed. */
+export interface Cost {
   slowestReadMs: number
   slowestWriteMs: number
-}
-
-/** A named part of the demo, and what the clients measured in it. */
-export interface Period {
-  readonly what: string
-  readonly tookMs: number
-  readonly cost: Stretch
+  errors: number
 }
 
 /**
@@ -32,28 +19,18 @@ interface Counter {
   unknown: number
 }
 
-/**
- * The demo's workers come in pairs of a reader and a writer. Each pair starts one operation per this
- * interval.
- */
-const PAIR_INTERVAL_MS = 8
+/** Each reader and each writer starts one request in this time, so that the load leaves CPU time to spare. */
+const INTERVAL_MS = { read: 16, write: 32 } as const
 
 export class Load {
   /** Acknowledged values by key. Each of these keys is written only once. */
   readonly acknowledged = new Map<string, string>()
   readonly counters = new Map<string, Counter>()
+  reads = 0
   wrongReads = 0
-  /**
-   * Whether workers start operations at fixed intervals. If false, each starts its next operation as soon as
-   * the last one has succeeded.
-   */
-  isPaced = true
-  #readShare = 0.95
   #stopped = false
   #workers: Promise<void>[] = []
-  #stretch = newStretch()
-  #lastReadAt = performance.now()
-  #lastWriteAt = performance.now()
+  #cost = noCost()
   #written = 0
 
   readonly #clients: readonly Client[]
@@ -64,15 +41,7 @@ export class Load {
     this.#cities = cities
   }
 
-  /**
-   * Sets the fraction of operations that are reads, to 0.95 or 0.5. Readers and writers are separate workers,
-   * so that the demo can show that reads continue while writes are blocked. Each worker starts operations at
-   * fixed intervals, and does not catch up after a delay.
-   */
-  set readShare(share: number) {
-    this.#readShare = share
-  }
-
+  /** Starts readers and writers. They are separate, so that reads go on while writes have to wait. */
   start(pairsPerClient: number): void {
     this.#workers = this.#clients.flatMap((client, c) =>
       Array.from({ length: pairsPerClient }, (_, w) => [
@@ -87,58 +56,26 @@ export class Load {
     await Promise.all(this.#workers)
   }
 
-  /** Ends the present period and begins a new one. */
-  cut(): Stretch {
-    const now = performance.now()
-    const ended = this.#stretch
-    ended.readStallMs = Math.max(ended.readStallMs, now - this.#lastReadAt)
-    ended.writeStallMs = Math.max(ended.writeStallMs, now - this.#lastWriteAt)
-    this.#stretch = newStretch()
-    this.#lastReadAt = now
-    this.#lastWriteAt = now
-    return ended
-  }
-
-  /** Measures a period that lasts until `during` has ended. */
-  async measure(what: string, during: () => Promise<void>): Promise<Period> {
-    const begunMs = performance.now()
-    this.cut()
-    await during()
-    return { what, tookMs: performance.now() - begunMs, cost: this.cut() }
+  /** Measures the requests that end while `during` runs. */
+  async measure<Result>(during: () => Promise<Result>): Promise<{ cost: Cost; result: Result }> {
+    this.#cost = noCost()
+    const result = await during()
+    return { cost: { ...this.#cost }, result }
   }
 
   async #work(act: () => Promise<void>, kind: 'read' | 'write'): Promise<void> {
-    for (let at = performance.now(); !this.#stopped; ) {
-      const started = performance.now()
+    const slowest = kind === 'read' ? 'slowestReadMs' : 'slowestWriteMs'
+    while (!this.#stopped) {
+      const startedMs = performance.now()
       try {
         await act()
-        this.#completed(kind === 'read', started)
-        if (!this.isPaced && this.#cities.length > 0) continue
       } catch (error) {
         if (!(error instanceof StoreError)) throw error
-        this.#stretch.errors++
+        this.#cost.errors++
       }
-      at = Math.max(
-        at + PAIR_INTERVAL_MS / (kind === 'read' ? this.#readShare : 1 - this.#readShare),
-        performance.now(),
-      )
-      await sleep(at - performance.now())
-    }
-  }
-
-  #completed(isRead: boolean, started: number): void {
-    const now = performance.now()
-    const stretch = this.#stretch
-    if (isRead) {
-      stretch.reads++
-      stretch.readStallMs = Math.max(stretch.readStallMs, now - this.#lastReadAt)
-      stretch.slowestReadMs = Math.max(stretch.slowestReadMs, now - started)
-      this.#lastReadAt = now
-    } else {
-      stretch.writes++
-      stretch.writeStallMs = Math.max(stretch.writeStallMs, now - this.#lastWriteAt)
-      stretch.slowestWriteMs = Math.max(stretch.slowestWriteMs, now - started)
-      this.#lastWriteAt = now
+      const tookMs = performance.now() - startedMs
+      this.#cost[slowest] = Math.max(this.#cost[slowest], tookMs)
+      await sleep(Math.max(0, INTERVAL_MS[kind] - tookMs))
     }
   }
 
@@ -146,6 +83,7 @@ export class Load {
     const city = this.#cities[Math.floor(Math.random() * this.#cities.length)]
     if (city === undefined) return
     const found = await client.get(city.key)
+    this.reads++
     if (found?.text() !== city.value) this.wrongReads++
   }
 
@@ -172,12 +110,4 @@ export class Load {
   }
 }
 
-const newStretch = (): Stretch => ({
-  reads: 0,
-  writes: 0,
-  errors: 0,
-  readStallMs: 0,
-  writeStallMs: 0,
-  slowestReadMs: 0,
-  slowestWriteMs: 0,
-})
+const noCost = (): Cost => ({ slowestReadMs: 0, slowestWriteMs: 0, errors: 0 })

@@ -1,77 +1,53 @@
-/** The demo's final report. */
-
+/** The longer texts of the demo. */
+import { availableParallelism } from 'node:os'
+import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
-import { msText, table } from '../output.ts'
-import type { FaultReport } from './faults.ts'
-import type { Period } from './load.ts'
+import { msText } from '../output.ts'
+import type { Cost } from './load.ts'
 import type { Verdict } from './verify.ts'
 
-export function faultTable(reports: readonly FaultReport[]): string {
-  const head = [
-    'killed',
-    'reads/writes',
-    'done',
-    'errors',
-    'reads stalled',
-    'writes stalled',
-    'full strength after',
-  ]
-  const rows = reports.map(({ what, mix, cost, wholeAfterMs }) => [
-    what,
-    mix,
-    `${cost.reads} / ${cost.writes}`,
-    cost.errors,
-    ...[cost.readStallMs, cost.writeStallMs, wholeAfterMs].map(msText),
-  ])
-  return `${table(head, rows, (column) => column > 1)}\n  stalled: the longest time in which not one read (write) of any client was answered`
-}
+export const INTRODUCTION = `Catenary keeps each key on a chain of servers. A write enters at the head, and
+is acknowledged when the tail has it. Every server answers reads. This demo
+takes about a minute. It breaks such a chain, and counts what was lost.`
 
-export const growthTable = (periods: readonly Period[]): string =>
-  `${periodTable('growing', periods)}\n  All processes share this machine. Rates grow only where a new server brings processors of its own.`
+const WHAT_COLUMNS = 26
 
-export function periodTable(title: string, periods: readonly Period[]): string {
-  const head = [title, 'for', 'reads/s', 'writes/s', 'errors', 'slowest read', 'slowest write']
-  const rows = periods.map(({ what, tookMs, cost }) => {
-    const rates = [cost.reads, cost.writes].map((count) => Math.round((count * 1000) / tookMs))
-    return [
-      what,
-      msText(tookMs),
-      ...rates,
-      cost.errors,
-      msText(cost.slowestReadMs),
-      msText(cost.slowestWriteMs),
-    ]
-  })
-  return table(head, rows, (column) => column > 0)
-}
+export const countText = (count: number): string => count.toLocaleString('en-US')
 
-export function verdictText(verdict: Verdict): string {
-  const { writes, increments, lost, duplicated, wrongReads, unknown } = verdict
+/** Returns the beginning of a fault's line. `costText` completes that line when the fault is over. */
+export const faultText = (what: string): string => `  ${what}`.padEnd(WHAT_COLUMNS + 2)
+
+export const costText = ({ slowestReadMs, slowestWriteMs, errors }: Cost): string =>
+  `slowest read ${msText(slowestReadMs).padStart(6)}, write ${msText(slowestWriteMs).padStart(6)}, ${errors} failed`
+
+export function verdictText({ writes, lost, duplicated, reads, wrongReads, unknown }: Verdict): string {
   const lines = [
-    `Read back: ${writes} acknowledged writes and ${increments} acknowledged increments.`,
-    `  lost: ${lost}    duplicated: ${duplicated}    wrong reads: ${wrongReads}    without an answer: ${unknown}`,
+    `Of ${countText(writes)} acknowledged writes, ${lost} were lost and ${duplicated} were applied twice.`,
+    `Of ${countText(reads)} reads, ${wrongReads} returned a wrong value.`,
   ]
-  return lines.join('\n')
+  if (unknown > 0)
+    lines.push(`${unknown} increments got no answer, so they may or may not have been applied.`)
+  return `${lines.join('\n')}
+
+Each killed process was started again, and caught up before the next fault. All
+processes shared this machine (CPU cores: ${availableParallelism()}), so the times are not a benchmark.`
 }
 
-export function nextSteps(cluster: LocalCluster, pageUrl: string): string {
-  const servers = cluster.clientServers.join(',')
-  const transport =
-    cluster.options.transport === undefined || cluster.options.transport === 'tcp'
-      ? ''
-      : ` --transport ${withoutSecrets(cluster.options.transport)}`
-  const [first] = cluster.servers
-  return [
-    `Watch it, and kill what you like, in a browser: ${pageUrl}`,
-    'Try next, in another terminal:',
-    `  npx catenary status --servers ${servers}${transport}`,
-    `  npx catenary get 'city/NL/07/Amsterdam#1' --servers ${servers}${transport}`,
-    `  npx catenary put hello world --servers ${servers}${transport}`,
-    `  npx catenary scan --prefix city/IS/ --limit 5 --servers ${servers}${transport}`,
-    `  npx catenary znode get /catenary/chains/c0 --coordinator ${cluster.coordinatorAddresses.join(',')}`,
-    `  redis-cli -c -p ${cluster.redisPort(first?.name ?? 'n1')} get 'city/NL/07/Amsterdam#1'`,
-    `  curl -s http://127.0.0.1:${cluster.httpPort(first?.name ?? 'n1')}/status`,
-    `  kill -9 ${first?.pid}      # ${first?.name}: the others go on; the demo does not restart it now`,
-  ].join('\n')
+/** Lists what to try with the demo's cluster while it runs. */
+export function clusterSteps(cluster: LocalCluster, { page, key }: { page: string; key: string }): string {
+  const { transport = 'tcp' } = cluster.options
+  const servers = cluster.clientServers
+  const address =
+    transport === 'tcp'
+      ? `--url ${formatStoreUrl({ servers })}`
+      : `--servers ${servers.join(',')} --transport ${withoutSecrets(transport)}`
+  return `The cluster runs until you press Ctrl-C. Watch it, and kill servers yourself:
+  ${page}
+Read a city, in another terminal:
+  npx catenary get '${key}' ${address}
+  redis-cli -c -p ${cluster.redisPort('n1')} get '${key}'`
 }
+
+export const OWN_STORE = `Start a store for your own application:
+  npx catenary dev`

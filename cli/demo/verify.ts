@@ -1,34 +1,37 @@
 /** Checks after all faults that every acknowledged write is there, and none twice. */
 import type { Client } from '../../client/index.ts'
+import type { CityRecord } from './cities.ts'
 import type { Load } from './load.ts'
 
 export interface Verdict {
+  /** Number of acknowledged writes, with the cities and the increments. */
   readonly writes: number
-  readonly increments: number
   readonly lost: number
   readonly duplicated: number
+  readonly reads: number
   readonly wrongReads: number
   /** Number of increments without an answer. They may or may not have been applied. */
   readonly unknown: number
 }
 
-export async function verify(client: Client, load: Load): Promise<Verdict> {
+const PAGE_KEYS = 500
+
+export async function verify(client: Client, cities: readonly CityRecord[], load: Load): Promise<Verdict> {
   let lost = 0
-  const keys = [...load.acknowledged.keys()]
-  for (let from = 0; from < keys.length; from += 500) {
-    const page = keys.slice(from, from + 500)
-    const values = await client.getMany(page, { timeoutMs: 30_000 })
-    page.forEach((key, i) => {
-      if (values[i]?.text() !== load.acknowledged.get(key)) lost++
-    })
+  const written = [...cities, ...Array.from(load.acknowledged, ([key, value]) => ({ key, value }))]
+  for (let from = 0; from < written.length; from += PAGE_KEYS) {
+    const page = written.slice(from, from + PAGE_KEYS)
+    const keys = page.map(({ key }) => key)
+    const found = await client.getMany(keys, { timeoutMs: 30_000 })
+    lost += page.filter(({ value }, i) => found[i]?.text() !== value).length
   }
-  const counted = { increments: 0, duplicated: 0, unknown: 0 }
+  const counted = { writes: written.length, duplicated: 0, unknown: 0 }
   for (const [key, { acknowledged, unknown }] of load.counters) {
     const found = Number((await client.get(key, { timeoutMs: 30_000 }))?.text() ?? 0)
     lost += Math.max(0, acknowledged - found)
     counted.duplicated += Math.max(0, found - acknowledged - unknown)
-    counted.increments += acknowledged
+    counted.writes += acknowledged
     counted.unknown += unknown
   }
-  return { writes: keys.length, lost, wrongReads: load.wrongReads, ...counted }
+  return { lost, reads: load.reads, wrongReads: load.wrongReads, ...counted }
 }
