@@ -152,6 +152,13 @@ console.log(`# Limits
 \`npm run docs:limits\` writes this page from the code. Where an option changes a limit, this is its default.
 [ERRORS](ERRORS.md), [REDIS](REDIS.md), [COORDINATOR](COORDINATOR.md) and [SECURITY](SECURITY.md) say what happens at a limit.
 
+- A key has at least one byte. Keys and values may hold any bytes.
+- The keys of a transaction or script must be in one chain: give them a common \`{tag}\`.
+- \`increment\` works on decimal integers within ±(2^53 - 1).
+- An operation may take 10 seconds by default, with its retries.
+- A cluster has three or five coordinators, or one for a trial. Coordinators, servers and chains can be added and removed while it serves.
+- [GUARANTEES](GUARANTEES.md#what-they-assume) says what the store assumes of clocks.
+
 ${sections.join('\n\n')}`)
 
 /** @throws unless the folder gives this name exactly one value. */

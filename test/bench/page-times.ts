@@ -73,7 +73,7 @@ async function start(browser: Browser): Promise<void> {
       workMs.push(await cpuMs(page))
       await page.close()
     }
-    report(`usable at #${address} (goal 1500 ms)`, timesMs)
+    report(`usable at #${address}`, timesMs)
     report('  CPU time, all threads', workMs)
   }
 }
@@ -91,7 +91,7 @@ async function races(browser: Browser): Promise<void> {
     await page.getByText(stops.at(-1)?.text ?? '').waitFor()
     await page.close()
   }
-  report('to a stop of a race that was just opened (goal 200 ms)', timesMs)
+  report('to a stop of a race that was just opened', timesMs)
 }
 
 async function jumps(browser: Browser): Promise<void> {
@@ -129,12 +129,12 @@ async function walk(browser: Browser, key: 'ArrowRight' | 'ArrowLeft'): Promise<
     for (let stop = 1; stop < stops; stop++) withinMs.push(await timeOf(page, key))
   }
   await page.close()
-  report(`${key} within a slide (goal 200 ms)`, withinMs)
-  report(`${key} to another slide (goal 200 ms)`, betweenMs)
+  report(`${key} within a slide`, withinMs)
+  report(`${key} to another slide`, betweenMs)
 }
 
 console.log(`load of the machine: ${loadavg()[0]?.toFixed(1)}`)
-console.log(`compressed (goal 450 KB): ${Math.round(gzipSync(readFileSync(PAGE)).length / 1000)} KB`)
+console.log(`compressed: ${Math.round(gzipSync(readFileSync(PAGE)).length / 1000)} KB`)
 const isWanted = (part: string) => process.argv.length === 2 || process.argv.includes(part)
 await withBrowser(async (browser) => {
   if (isWanted('start')) await start(browser)

@@ -8,8 +8,6 @@ import { LOAD_FROM_MS, RACE_MS } from '../../learn/page/race/conditions.ts'
 import { RACES } from '../../learn/page/race/races.ts'
 import { openAt, withBrowser } from './built-page.ts'
 
-const GOAL = 45
-
 /**
  * A browser script that plays a race to its end, through all pauses. It returns the duration of each drawn
  * frame in ms.
@@ -26,9 +24,7 @@ const PLAY = `(async () => {
   return lengths
 })()`
 
-console.log(
-  `Each race is played for ${RACE_MS - LOAD_FROM_MS - 1} virtual ms at 1920 x 1080. The goal is ${GOAL} frames a second.`,
-)
+console.log(`Each race is played for ${RACE_MS - LOAD_FROM_MS - 1} virtual ms at 1920 x 1080.`)
 await withBrowser(async (browser) => {
   for (const { id, title } of RACES) {
     const page = await openAt(browser, `15/${id}`)

@@ -25,6 +25,17 @@ test.each(PAGES)('%s: links lead to headings', (page) => {
   }
 })
 
+test('every page in docs/ can be reached from its index', () => {
+  const reached = new Set(['docs/README.md'])
+  for (const page of reached)
+    for (const [, target = ''] of read(page).matchAll(/\]\(([^)#\s:]+\.md)[#)]/g)) {
+      const path = join(dirname(page), target)
+      if (path.startsWith('docs/')) reached.add(path)
+    }
+  const all = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
+  expect(all.filter((name) => name.endsWith('.md') && !reached.has(join('docs', name)))).toEqual([])
+})
+
 test('docs/LIMITS.md is current; `npm run docs:limits` writes it', () => {
   const page = execFileSync(process.execPath, [join(ROOT, 'scripts/limits-page.mjs')], { encoding: 'utf8' })
   expect(read('docs/LIMITS.md')).toBe(page)
