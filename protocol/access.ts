@@ -68,12 +68,15 @@ export const mayOver = (principal: Principal, role: Role, prefix: Key): boolean 
     (grant) => ROLES.indexOf(grant.role) >= ROLES.indexOf(role) && prefix.startsWith(grant.prefix),
   )
 
+/** The scheme of ZooKeeper's `addauth` with which an admin shows a ticket to our coordinators. */
+export const TICKET_SCHEME = 'ticket'
+
 /** Whether `principal` may see and change the whole server. */
 export const isAdmin = (principal: Principal): boolean => mayOver(principal, 'admin', asKey(''))
 
 /**
  * Returns why this authenticated peer may not send this message, or null if it may. Every connected client
- * may request the cluster map and the status.
+ * may request the cluster map, the status and its own ticket.
  */
 export function refusalOf(principal: Principal, message: ClientMessage): string | null {
   switch (message.type) {
@@ -85,6 +88,7 @@ export function refusalOf(principal: Principal, message: ClientMessage): string 
       return refusalOfWrite(principal, message.command)
     case 'map-request':
     case 'status-request':
+    case 'ticket-request':
     case 'returned':
       return null
   }

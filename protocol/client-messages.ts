@@ -67,6 +67,10 @@ export type ClientMessage =
   | { readonly type: 'map-request'; readonly call: number }
   /** Asks one server for its own status. The reply has the same JSON that the server serves over http. */
   | { readonly type: 'status-request'; readonly call: number }
+  /**
+   * Asks for the user's `Ticket`. The reply is a `status-reply` with its JSON, which is `null` without one.
+   */
+  | { readonly type: 'ticket-request'; readonly call: number }
 
 /**
  * Messages from a data server to a client of our own protocol. Each request gets exactly one reply. The

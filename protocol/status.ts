@@ -167,6 +167,8 @@ export const dataServerStatusSchema = v.object({
   managerNotes: v.nullable(v.object({ zxid: number, notes: v.array(chainNoteSchema) })),
 
   // The server's session with the coordinators.
+  /** The client addresses of the coordinators, as this server dials them. Commands find them this way. */
+  coordinators: optional(v.array(text)),
   /** Whether the server has registered with the coordinators in its current session. */
   admitted: flag,
   /** Whether the server is registered, and connected to a coordinator of its cluster. */

@@ -1,9 +1,11 @@
 import type { ChainLimits } from '../chain/limits.ts'
 import type { ProgramRunner } from '../chain/programs/programs.ts'
+import type { Principal } from '../protocol/access.ts'
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { HealthReport } from '../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../protocol/ids.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
+import type { Ticket } from '../protocol/ticket.ts'
 import type { FsyncPolicy } from '../runtime/storage/wal/wal.ts'
 import type { Delegations } from './clients/delegations.ts'
 import type { LocalCalls } from './clients/local-calls.ts'
@@ -97,6 +99,10 @@ export interface DataServerOptions {
   readonly tickMs?: number
   /** Whether an idle server ticks less often. Default: true. */
   readonly rests?: boolean
+  /** Returns the client addresses of the coordinators, for the status. Default: the status names none. */
+  readonly coordinators?: () => readonly string[]
+  /** Returns the ticket of a user who has logged in. Default: nobody gets one. */
+  readonly ticketOf?: (principal: Principal) => Ticket | null
   /** Called with each report of a replica for the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
   /**

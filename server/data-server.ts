@@ -248,6 +248,7 @@ export class DataServer implements ServerContext {
       otherCluster: this.#otherCluster,
       address: this.#address,
       httpPort: this.httpPort,
+      ...(this.options.coordinators && { coordinators: this.options.coordinators() }),
       ...this.replicas.leaseStatus,
       pendingRequests: this.native.pendingCount + this.local.count,
       ...requestStatusOf({ redis: this.local.times, native: this.native.times }),

@@ -69,6 +69,7 @@ export async function startCoordinatorProcess(
   const members = await knownMembers(options, data, join, access)
   // The manager starts before this coordinator's first election timeout, so it misses no election.
   let manager: Manager | null = null
+  let httpPort = 0
   const member = await startCoordinator({
     id,
     members,
@@ -81,6 +82,8 @@ export async function startCoordinatorProcess(
     tls,
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
+    checkTicket: (login) => guard.tickets?.checkAdmin(login) ?? 'refused',
+    httpPort: () => httpPort,
     logger,
     onLeading: (term) => manager?.onHostLeads(term),
     onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
@@ -101,6 +104,7 @@ export async function startCoordinatorProcess(
     tls,
     ...httpAnswers({ member, manager, tls, dataPath: data.path }),
   })
+  httpPort = http.port
   logger.info(
     { id, client: member.clientAddress, peer: member.peerAddress, http: http.port },
     'coordinator is up',

@@ -39,6 +39,7 @@ export function listenerLimits(settings: MemberSettings): ListenerLimits & { rea
     fourLetterWords: settings.fourLetterWords ?? DEFAULT_WORDS,
     superDigest: settings.superDigest ?? null,
     trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPER])],
+    checkTicket: settings.checkTicket,
     extendedTypesEnabled: settings.extendedTypesEnabled ?? true,
     heldBytesMax: settings.heldBytesMax ?? HELD_BYTES_MAX,
     sessionsMax: settings.sessionsMax ?? SESSIONS_MAX,

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { Id } from '../../protocol/zookeeper/records.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
@@ -72,6 +73,8 @@ export interface MemberSettings {
    * bypasses all ACLs, and does not count towards `maxClientConnections`. Default: none.
    */
   readonly trusted?: readonly Id[]
+  /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
+  readonly checkTicket?: (login: string) => TicketVerdict
   /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
   readonly extendedTypesEnabled?: boolean
   /**
@@ -127,6 +130,8 @@ export interface CoordinatorOptions extends MemberSettings {
    */
   readonly clientListen?: Address
   readonly peerListen?: Address
+  /** Returns the port of this process's http listener, which `envi` reports. Default: none is reported. */
+  readonly httpPort?: () => number
   /** `tcp`, or `nats://host:port`. Default: `tcp`. */
   readonly transport?: string
   /** TLS at the client port, and between members over tcp. Default: null, unencrypted. */

@@ -20,6 +20,7 @@ export function processFactsOf(options: CoordinatorOptions, clientPort: () => nu
       ['host.name', os.hostname()],
       ['node.version', process.version],
       ['catenary.version', packageVersion()],
+      ...(options.httpPort ? [['catenary.http.port', options.httpPort()] as const] : []),
       ['disk.free', `${megabytes(diskSpaceAt(options.data.path).freeBytes)}MB`],
       ['os.name', os.type()],
       ['os.arch', os.arch()],

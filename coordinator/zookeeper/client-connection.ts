@@ -88,6 +88,10 @@ export class ClientConnection {
   greeting: Greeting | null = null
   /** Whether the client has authenticated as a process of the cluster. */
   isTrusted = false
+  /**
+   * The ticket with which an admin has logged in. It is checked again and again, because it may be revoked.
+   */
+  ticket: string | null = null
   /** Id of the session; 0n: none yet. */
   session = 0n
   timeoutMs = 0

@@ -4,6 +4,8 @@
  * sockets.
  */
 
+import { TICKET_SCHEME } from '../../protocol/access.ts'
+import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { Request, RequestOf, Response } from '../../protocol/zookeeper/ops.ts'
@@ -91,6 +93,8 @@ export interface ListenerLimits {
   readonly superDigest: string | null
   /** Identities that only the cluster's processes and its operators can authenticate with. */
   readonly trusted: readonly Id[]
+  /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
+  readonly checkTicket?: ((login: string) => TicketVerdict) | undefined
   /** Whether clients may create TTL znodes. */
   readonly extendedTypesEnabled: boolean
 }
@@ -112,6 +116,7 @@ const TRIAL_MS = 2_000
 /** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
 const SWEEP_MS = 500
+const TICKET_BYTES_MAX = 256
 const NO_PASSWORD = new Uint8Array(16)
 
 export class ZookeeperListener {
@@ -244,9 +249,9 @@ export class ZookeeperListener {
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return connection.destroy()
-    const identities = authenticated(NOBODY, decoded.request, this.#options.limits.superDigest)
+    const identities = this.#authenticated(connection, NOBODY, decoded.request)
     // Keep waiting: the client may log in again with another identity.
-    if (identities === null || !this.#isTrusted(identities)) return
+    if (identities === null || identities === 'busy' || !this.#isTrusted(identities)) return
     this.#admit(connection)
     for (const held of packets) this.#onPacket(connection, held)
   }
@@ -294,10 +299,28 @@ export class ZookeeperListener {
     return isTrusted || ops.every((op) => !('path' in op && 'data' in op) || op.path.startsWith(`${TREE}/`))
   }
 
+  /**
+   * Adds a login to these identities. Returns null if it is refused, and `busy` if it cannot be checked yet.
+   */
+  #authenticated(
+    connection: ClientConnection,
+    identities: Identities,
+    request: RequestOf<'auth'>,
+  ): Identities | 'busy' | null {
+    const { superDigest, checkTicket, trusted } = this.#options.limits
+    if (request.scheme !== TICKET_SCHEME) return authenticated(identities, request, superDigest)
+    const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
+    const verdict = checkTicket?.(login) ?? 'refused'
+    if (verdict !== 'admin') return verdict === 'busy' ? verdict : null
+    connection.ticket = login
+    return trusted.reduce(withIdentity, identities)
+  }
+
   #onAuth(connection: ClientConnection, xid: number, request: RequestOf<'auth'>): void {
     const { greeting } = connection
     if (greeting === null) return
-    const identities = authenticated(greeting.identities, request, this.#options.limits.superDigest)
+    const identities = this.#authenticated(connection, greeting.identities, request)
+    if (identities === 'busy') return connection.destroy() // the client tries again, or another coordinator
     if (identities !== null) {
       greeting.identities = this.#withRights(identities)
       if (this.#isTrusted(identities)) this.#admit(connection)
@@ -457,6 +480,7 @@ export class ZookeeperListener {
   }
 
   #sweep(nowMs: number): void {
+    const { checkTicket } = this.#options.limits
     for (const connection of this.#sockets) {
       if (this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS) connection.destroy()
       const stuckSinceMs = connection.stuckSinceMs ?? nowMs
@@ -464,6 +488,8 @@ export class ZookeeperListener {
         this.#giveUp(connection, 'it has not said what it wants')
       else if (nowMs - stuckSinceMs > this.#options.limits.slowClientMs)
         this.#giveUp(connection, 'it does not read its replies')
+      else if (connection.ticket !== null && checkTicket?.(connection.ticket) === 'refused')
+        this.#giveUp(connection, 'its user is no longer an admin, or has another password')
       else if ((this.#closing.get(connection) ?? nowMs) < nowMs) connection.destroy()
     }
   }

@@ -69,6 +69,7 @@ const CLIENT = {
   call: 8,
   'delegated-get': 9,
   returned: 10,
+  ticket: 11,
 } as const
 
 /**
@@ -181,6 +182,9 @@ function writeClientMessage(to: FieldWriter, message: ClientMessage): void {
     case 'status-request':
       writeHead(to, CLIENT.status, message.call)
       break
+    case 'ticket-request':
+      writeHead(to, CLIENT.ticket, message.call)
+      break
     case 'returned':
       writeDelegated(to, CLIENT.returned, message)
       break
@@ -281,6 +285,7 @@ function readClientMessage(reader: FieldReader): ClientMessage {
   const call = reader.count()
   if (kind === CLIENT.map) return { type: 'map-request', call }
   if (kind === CLIENT.status) return { type: 'status-request', call }
+  if (kind === CLIENT.ticket) return { type: 'ticket-request', call }
   const chain = asChainId(reader.name())
   switch (kind) {
     case CLIENT['strong-get']:

@@ -7,11 +7,12 @@ import { Certificates } from '../../transport/certificates.ts'
 import type { ControlPorts } from '../control-ports.ts'
 import type { Logger } from '../logger.ts'
 import { Logins } from './logins.ts'
+import { type TicketSecret, Tickets } from './tickets.ts'
 import type { NodeTls } from './tls.ts'
 import { CERTIFIED_TREE, type TreeAccess, type TreeSecret, treeAccess } from './tree-access.ts'
 import { Users } from './users.ts'
 
-interface GuardSecret extends TreeSecret {
+interface GuardSecret extends TicketSecret {
   /** The password of the user `member`, with which processes read each other's http listeners. */
   readonly httpPassword: string
 }
@@ -34,6 +35,8 @@ export interface Guard {
    */
   readonly certificates: Certificates | null
   readonly users: Users | null
+  /** Issues and checks the tickets of users. Null if the cluster has no secret. */
+  readonly tickets: Tickets | null
 }
 
 /**
@@ -45,12 +48,13 @@ export function guardOf({ secret, former = null, tls, logger }: GuardOptions): G
   const tree = treeAccess(secret, former)
   const users = new Users(logger)
   if (secret !== null) {
-    const logins = new Logins({ users, memberPassword: secret.httpPassword, logger })
-    return { tree, users, logins, certificates: null }
+    const tickets = new Tickets(secret, users)
+    const logins = new Logins({ users, memberPassword: secret.httpPassword, tickets, logger })
+    return { tree, users, logins, tickets, certificates: null }
   }
-  if (tls?.mutual !== true) return { tree, users: null, logins: null, certificates: null }
+  if (tls?.mutual !== true) return { tree, users: null, logins: null, tickets: null, certificates: null }
   tls.relyOnUnit()
-  return { tree: CERTIFIED_TREE, users, logins: null, certificates: new Certificates(users) }
+  return { tree: CERTIFIED_TREE, users, logins: null, tickets: null, certificates: new Certificates(users) }
 }
 
 const SESSION_TIMEOUT_MS = 10_000

@@ -12,6 +12,7 @@ import type { UserDirectory } from '../../protocol/scram.ts'
 import { networkOf } from '../../transport/address-counts.ts'
 import type { Logger } from '../logger.ts'
 import { isPasswordOf, NOBODYS_RECORD } from './passwords.ts'
+import type { Tickets } from './tickets.ts'
 
 /**
  * A failed login is answered only after this time. The delay is the same for a wrong password and for an
@@ -56,6 +57,8 @@ interface LoginsOptions {
   readonly users: UserDirectory
   /** The password of the user `member`, which the cluster's processes use to log in. */
   readonly memberPassword: string
+  /** Checks the tickets that the http listener accepts instead of passwords. Default: none are accepted. */
+  readonly tickets?: Tickets
   readonly logger: Logger
   /** Delay before a login is refused. Default: 1000. */
   readonly refusalMs?: number
@@ -104,7 +107,9 @@ export class Logins {
   /** Checks a login. It never rejects. A refusal takes a second. */
   async check(claim: Claim): Promise<LoginResult> {
     const { name, password, remote } = claim
-    const { users } = this.#options
+    const { users, tickets } = this.#options
+    const holder = claim.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
+    if (holder) return holder
     const fingerprint = this.#fingerprint(name, password)
     const known = this.#known(name, fingerprint)
     if (known !== null) return known

@@ -35,6 +35,8 @@ export class ClusterSecret {
    * eavesdropper who learns it can only read the http pages, such as `/status`.
    */
   readonly httpPassword: string
+  /** Key with which the tickets of users are made and checked. */
+  readonly ticketKey: Uint8Array
 
   constructor(secret: Uint8Array) {
     const derived = (label: string) => createHmac('sha256', secret).update(label).digest()
@@ -42,6 +44,7 @@ export class ClusterSecret {
     this.unknownUsersKey = derived('strangers')
     this.coordinatorPassword = derived('coordinator').toString('base64url')
     this.httpPassword = derived('http').toString('base64url')
+    this.ticketKey = derived('ticket')
   }
 
   [inspect.custom](): string {

@@ -7,7 +7,7 @@
 import type { CoordinatorOptions } from '../../client/coordinator/api.ts'
 import { digestIdOf } from '../../protocol/zookeeper/digest.ts'
 import { PERMS } from '../../protocol/zookeeper/ops.ts'
-import type { Id } from '../../protocol/zookeeper/records.ts'
+import type { Acl, Id } from '../../protocol/zookeeper/records.ts'
 
 /** The part of the cluster's secret that gives access to the tree. */
 export interface TreeSecret {
@@ -34,9 +34,15 @@ export function treeAccess(secret: TreeSecret | null, former: TreeSecret | null 
     auth: shown.map((auth) => ({ scheme: 'digest', auth })),
     // Name the user explicitly in the ACL. We do not use ZooKeeper's shortcut scheme `auth`, because it
     // grants access to every identity of our session, and other clients might share one of those.
-    acl: [{ perms: PERMS.all, id: { scheme: 'digest', id: digestIdOf(userOf(secret)) } }],
+    acl: treeAcl(treeIdOf(secret)),
   }
 }
+
+/** The `digest` id of the cluster. It is a hash, and not enough to log in. */
+export const treeIdOf = (secret: TreeSecret): string => digestIdOf(userOf(secret))
+
+/** The ACL that opens a znode only to the cluster with this `digest` id. */
+export const treeAcl = (id: string): Acl[] => [{ perms: PERMS.all, id: { scheme: 'digest', id } }]
 
 /**
  * The identity that coordinators give to a session whose TLS certificate marks it as a process of the

@@ -150,6 +150,10 @@ export class NativeListener {
           call,
           json: this.#statusText(),
         })
+      case 'ticket-request': {
+        const json = JSON.stringify(this.#server.options.ticketOf?.(principal) ?? null)
+        return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
+      }
     }
   }
 

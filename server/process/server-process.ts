@@ -130,6 +130,8 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     ...(secret !== null && { proof: linkProof(secret, guard.users) }),
     tls,
     certificates: guard.certificates,
+    coordinators: () => options.coordinators,
+    ticketOf: (principal) => guard.tickets?.issue(principal) ?? null,
     logger,
     syncTimes,
     onReport: (chain, report) => membership?.report(chain, report),

@@ -146,6 +146,8 @@ export class FakeCluster {
         return { type: 'map-reply', call, map: this.map }
       case 'status-request':
         return { type: 'status-reply', call, json: JSON.stringify(statusOfServer(server)) }
+      case 'ticket-request':
+        return { type: 'status-reply', call, json: 'null' }
       case 'read':
         return { type: 'read-reply', call, result: this.#read(message.chain, message.command) }
       case 'changes':

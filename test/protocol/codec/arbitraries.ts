@@ -224,6 +224,7 @@ export const clientMessage: Arbitrary<ClientMessage> = one<ClientMessage>(
   fc.record({ type: kind('returned'), call, chain, key }),
   fc.record({ type: kind('map-request'), call }),
   fc.record({ type: kind('status-request'), call }),
+  fc.record({ type: kind('ticket-request'), call }),
 )
 
 const codes = Object.keys(ERRORS) as ErrorCode[]

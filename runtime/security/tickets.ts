@@ -1,0 +1,63 @@
+/**
+ * A ticket lets a user who has logged in at a data server use the coordinators and the http listeners. Those
+ * take a login in plain text, so they are shown the ticket instead of the password.
+ *
+ * A ticket is a keyed hash of the user's name and the salt of the password. So every process with the secret
+ * can check it, and it reveals neither secret nor password. It has no rights of its own: it stands for the
+ * user's present grants, and is void once the user is removed or has another password.
+ */
+import { createHmac, timingSafeEqual } from 'node:crypto'
+import { isAdmin, type Principal } from '../../protocol/access.ts'
+import type { UserDirectory } from '../../protocol/scram.ts'
+import type { Ticket, TicketVerdict } from '../../protocol/ticket.ts'
+import { type TreeSecret, treeIdOf } from './tree-access.ts'
+
+export interface TicketSecret extends TreeSecret {
+  readonly ticketKey: Uint8Array
+}
+
+export class Tickets {
+  readonly #secret: TicketSecret
+  readonly #users: UserDirectory
+
+  constructor(secret: TicketSecret, users: UserDirectory) {
+    this.#secret = secret
+    this.#users = users
+  }
+
+  /**
+   * Returns the ticket of a user. A client that counts as a process of the cluster gets none, because over
+   * nats it has proved nothing.
+   */
+  issue(principal: Principal): Ticket | null {
+    if (principal.member) return null
+    return {
+      user: principal.name,
+      password: this.#passwordOf(principal),
+      treeId: isAdmin(principal) ? treeIdOf(this.#secret) : null,
+    }
+  }
+
+  /** Returns the user whose ticket this is, or null if it is not valid. */
+  holderOf({ user, password }: Pick<Ticket, 'user' | 'password'>): Principal | null {
+    const principal = this.#users.find(user)?.principal ?? null
+    // Compute the hash for an unknown name, too, so that the timing does not reveal which names exist.
+    const expected = Buffer.from(this.#passwordOf(principal ?? { name: user }))
+    const shown = Buffer.from(password)
+    return shown.length === expected.length && timingSafeEqual(shown, expected) ? principal : null
+  }
+
+  /** Checks a login at a coordinator, which has the form `user:password`. */
+  checkAdmin(login: string): TicketVerdict {
+    const [user = '', password = ''] = login.split(':')
+    const holder = this.holderOf({ user, password })
+    if (holder !== null) return isAdmin(holder) ? 'admin' : 'refused'
+    return this.#users.isComplete?.() === false && this.#users.find(user) === null ? 'busy' : 'refused'
+  }
+
+  #passwordOf({ name, generation = '' }: Pick<Principal, 'name' | 'generation'>): string {
+    return createHmac('sha256', this.#secret.ticketKey)
+      .update(JSON.stringify([name, generation]))
+      .digest('base64url')
+  }
+}
