@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join, relative, resolve } from 'node:path'
 import { defineConfig, type Plugin } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
@@ -108,6 +109,10 @@ const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []
 // Node.js loads all certificates of this file at startup, which doubles the time of a short command. Only the
 // long tests connect to other machines, so the other tests do not need the certificates.
 if (process.env['CATENARY_TEST_LONG'] === undefined) delete process.env['NODE_EXTRA_CA_CERTS']
+
+// A developer's own cluster must not be used by a test, so hide the profile and the variables that name one.
+process.env['XDG_CONFIG_HOME'] = join(tmpdir(), `catenary-no-profile-${process.pid}`)
+for (const name of ['URL', 'SERVERS', 'COORDINATOR']) delete process.env[`CATENARY_${name}`]
 
 /** Test files that are small but take a long time. */
 const LONG = new RegExp(

@@ -37,6 +37,8 @@ export const CLUSTER_COMMANDS = {
   slots: async () => (await import('./commands/slots.ts')).slotsCommand,
   znode: async () => (await import('./commands/znode.ts')).znodeCommand,
   user: async () => (await import('./commands/user.ts')).userCommand,
+  login: async () => (await import('./commands/login.ts')).loginCommand,
+  logout: async () => (await import('./commands/login.ts')).logoutCommand,
   secret: async () => (await import('./commands/secret.ts')).secretCommand,
 } satisfies Partial<CommandLoaders>
 

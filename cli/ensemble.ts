@@ -2,25 +2,25 @@
 
 import { type CoordinatorClient, coordinator } from '../client/coordinator/client.ts'
 import { type CoordinatorErrorCode, isCoordinatorError } from '../client/coordinator/errors.ts'
-import { CERTIFIED_TREE, MEMBER_ID, type TreeAccess, treeAccess } from '../runtime/security/tree-access.ts'
+import { TICKET_SCHEME } from '../protocol/access.ts'
+import type { Ticket } from '../protocol/ticket.ts'
+import { clusterOptionsFromJson, PATHS } from '../runtime/cluster-znodes.ts'
+import {
+  CERTIFIED_TREE,
+  MEMBER_ID,
+  type TreeAccess,
+  treeAccess,
+  treeAcl,
+} from '../runtime/security/tree-access.ts'
 import { MEMBER_UNIT } from '../transport/certificates.ts'
-import { toDuration, UsageError } from './arguments.ts'
-import { CONNECTING, inGroup } from './option-groups.ts'
-import { coordinatorOption } from './options.ts'
-import { type SecretArguments, secretOf, secretOption } from './secret-option.ts'
-import { timeoutOption } from './store.ts'
-import { clientTlsOptions, type TlsArguments, tlsOf } from './tls-options.ts'
+import { UsageError } from './arguments.ts'
+import { type Located, locate } from './target/locate.ts'
+import { namedCoordinatorsOption, type TargetArguments, targetOptions } from './target/options.ts'
+import { targetOf } from './target/target.ts'
 
-export const ensembleOptions = inGroup(CONNECTING, {
-  ...coordinatorOption,
-  ...timeoutOption,
-  ...secretOption,
-  ...clientTlsOptions,
-})
+export const ensembleOptions = { ...targetOptions, ...namedCoordinatorsOption } as const
 
-export interface EnsembleArguments extends SecretArguments, TlsArguments {
-  readonly coordinator: string
-  readonly timeout: string
+export interface SessionOptions {
   /** Additional logins, each as `scheme:credentials`. */
   readonly auth?: readonly string[] | undefined
   /**
@@ -29,20 +29,29 @@ export interface EnsembleArguments extends SecretArguments, TlsArguments {
   readonly endless?: boolean
 }
 
+export type EnsembleArguments = TargetArguments & SessionOptions
+
+type Work<Result> = (client: CoordinatorClient, target: Located) => Promise<Result>
+
 const SESSION_MS = 6_000
 
-/** Opens a session, calls `work`, and closes the session in any case. */
-export async function withEnsemble<Result>(
-  args: EnsembleArguments,
-  work: (client: CoordinatorClient) => Promise<Result>,
+/** Finds the coordinators, opens a session, calls `work`, and closes the session in any case. */
+export const withEnsemble = async <Result>(args: EnsembleArguments, work: Work<Result>): Promise<Result> =>
+  withSession(await locate(targetOf(args)), args, work)
+
+/** Does what `withEnsemble` does, for a target whose coordinators were looked for already. */
+export async function withSession<Result>(
+  target: Located,
+  { auth, endless = false }: SessionOptions,
+  work: Work<Result>,
 ): Promise<Result> {
-  const timeoutMs = toDuration(args.timeout, '--timeout')
-  const tls = tlsOf(args)
-  const access = accessOf(args, tls)
+  const { timeoutMs, tls, silence } = target
+  const addresses = coordinatorsOf(target)
+  const access = accessOf(target)
   const client = coordinator({
-    servers: args.coordinator,
+    servers: addresses,
     sessionTimeoutMs: SESSION_MS,
-    renewExpired: args.endless ?? false,
+    renewExpired: endless,
     ...access,
     ...(tls && { tls }),
   })
@@ -51,22 +60,29 @@ export async function withEnsemble<Result>(
   client.exists('/').catch((error: Error) => {
     problem = `: ${error.message}`
   })
+  const time = `${timeoutMs / 1000} s`
   try {
     await atMost(
       timeoutMs,
       connected(client),
       () =>
-        `none of the coordinators ${args.coordinator} has answered in ${args.timeout}${problem}. Are they running, and most of them? --coordinator names others`,
+        `none of the coordinators ${addresses} has answered in ${time}${problem}. Are they running, and most of them? --coordinator names others` +
+        (silence === null
+          ? ''
+          : `
+Besides, ${silence}`),
     )
-    const working = introduced(client, args.auth)
+    const working = showTicket(client, target.ticket)
+      .then(() => introduced(client, auth))
       .then(() => (access === CERTIFIED_TREE ? checkTaken(client) : undefined))
-      .then(() => work(client))
-    if (args.endless) return await working
+      .then(() => checkCluster(client, target))
+      .then(() => work(client, target))
+    if (endless) return await working
     return await atMost(
       timeoutMs,
       working,
       () =>
-        `the coordinators ${args.coordinator} have not answered in ${args.timeout}: a write may have happened. Do most of them run?`,
+        `the coordinators ${addresses} have not answered in ${time}: a write may have happened. Do most of them run?`,
     )
   } catch (error) {
     throw explained(error)
@@ -75,13 +91,49 @@ export async function withEnsemble<Result>(
   }
 }
 
+/** Returns the addresses of the coordinators, comma-separated. @throws if none were found. */
+export function coordinatorsOf({ coordinators, silence }: Located): string {
+  if (coordinators.length > 0) return coordinators.join(',')
+  throw new Error(silence ?? 'no data server has named the coordinators: name them with --coordinator')
+}
+
 /**
  * Returns how to log in at the coordinators, and the access list (ACL) for new znodes. If we have the
- * cluster's secret or the certificate of a cluster process, only the cluster may access these znodes.
- * Otherwise everybody may.
+ * cluster's secret, the certificate of a cluster process or the ticket of an admin, only the cluster may
+ * access these znodes. Otherwise everybody may.
  */
-export function accessOf(args: EnsembleArguments, tls = tlsOf(args)): TreeAccess {
-  return tls?.unit === MEMBER_UNIT ? CERTIFIED_TREE : treeAccess(secretOf(args))
+export function accessOf({ tls, secret, ticket }: Located): TreeAccess {
+  if (tls?.unit === MEMBER_UNIT) return CERTIFIED_TREE
+  return ticket?.treeId ? { acl: treeAcl(ticket.treeId) } : treeAccess(secret)
+}
+
+/** Logs in with the ticket of an admin. The ticket of another user opens nothing here, and is not sent. */
+async function showTicket(client: CoordinatorClient, ticket: Ticket | null): Promise<void> {
+  if (!ticket?.treeId) return
+  await client.addAuth(TICKET_SCHEME, `${ticket.user}:${ticket.password}`).catch((error: unknown) => {
+    if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
+    throw new Error(
+      `the coordinators do not accept the user ${ticket.user}. If the password or the grants have changed, log in again. Apache ZooKeeper knows no users, and needs --secret-file`,
+      { cause: error },
+    )
+  })
+}
+
+/**
+ * @throws if the coordinators serve another cluster than the target's. A data server may have named an
+ * address, such as 127.0.0.1, that means another process on this machine.
+ */
+async function checkCluster(client: CoordinatorClient, { clusterId, coordinators }: Located): Promise<void> {
+  if (clusterId === undefined) return
+  const znode = await client.getData(PATHS.cluster).catch((error: unknown) => {
+    if (isCoordinatorError(error, 'NO_NODE') || isCoordinatorError(error, 'NO_AUTH')) return null
+    throw error
+  })
+  const theirs = znode && clusterOptionsFromJson(new TextDecoder().decode(znode.data))?.clusterId
+  if (theirs && theirs !== clusterId)
+    throw new Error(
+      `the coordinators ${coordinators.join(',')} serve cluster "${theirs}", not "${clusterId}": nothing was done. --coordinator alone uses them all the same`,
+    )
 }
 
 /**
@@ -143,7 +195,7 @@ const ADVICE: Partial<Record<CoordinatorErrorCode, string>> = {
   NEW_CONFIG_NO_QUORUM:
     'too few of those who are to stay, or to come, can be reached: start them, the new one with --join, and repeat; `catenary coordinator list` shows what there is',
   NO_AUTH:
-    'its access list forbids it; `catenary znode acl` shows it, --auth says who you are. What is below /catenary opens to the --secret-file of the cluster alone, or to certificates of its members',
+    'its access list forbids it; `catenary znode acl` shows it, --auth says who you are. What is below /catenary opens only to a user with the grant admin:, to the --secret-file of the cluster, or to certificates of its members',
   CONNECTION_LOSS: 'the connection broke; a write may have happened: look, then repeat',
   SESSION_EXPIRED: 'the session expired meanwhile; repeat',
 }

@@ -28,6 +28,7 @@ const TASKS = [
   {
     task: 'Look after a cluster',
     rows: [
+      [['login', 'logout'], 'Save the address and the user for all commands'],
       [['health', 'status'], 'Say what is wrong; show the chains and members'],
       [['user', 'secret'], 'Manage users; make the secret of a cluster'],
       [['scale', 'settings'], 'Change replicas and chains; change settings'],

@@ -37,12 +37,17 @@ export async function newPassword(options: {
 
 const withoutLineEnd = (written: string): string => written.replace(/\r?\n$/, '')
 
-async function askTwice(user: string): Promise<string> {
+/** Asks for a user's password on the terminal. @throws {UsageError} if there is no terminal. */
+export function askPassword(user: string): Promise<string> {
   if (!process.stdin.isTTY)
     throw new UsageError(
       'there is no terminal to ask for the password: give --password-file FILE, or - for standard input',
     )
-  const password = await ask(`Password of ${user}: `)
+  return ask(`Password of ${user}: `)
+}
+
+async function askTwice(user: string): Promise<string> {
+  const password = await askPassword(user)
   if ((await ask('Once more: ')) !== password)
     throw new UsageError('these are two different passwords: try again')
   return password

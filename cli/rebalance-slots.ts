@@ -1,4 +1,5 @@
 /** `catenary rebalance --by`: moves slots until the chains have about equally many bytes, or requests. */
+
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import { evenWeights } from '../coordinator/manager/weigh-slots.ts'
 import { slotOrderStep } from '../coordinator/manager-process/chain-orders.ts'
@@ -9,6 +10,7 @@ import { readClusterTree } from './cluster-tree.ts'
 import { say, table } from './output.ts'
 import { checkSlotsMayMove, ordersUnderWay } from './scale-chains.ts'
 import { bytesOfSlots, loadOfSlots } from './slot-usage.ts'
+import type { Located } from './target/locate.ts'
 import { waitFor } from './wait-for.ts'
 
 const MEASURES = {
@@ -18,12 +20,13 @@ const MEASURES = {
 
 export async function rebalanceSlots(
   client: CoordinatorClient,
+  target: Located,
   by: keyof typeof MEASURES,
-  args: Parameters<typeof bytesOfSlots>[0] & { readonly plan: boolean; readonly wait: boolean },
+  args: { readonly plan: boolean; readonly wait: boolean },
 ): Promise<void> {
   const tree = await readClusterTree(client)
   checkSlotsMayMove(tree)
-  const weights = await MEASURES[by].weigh(args, tree)
+  const weights = await MEASURES[by].weigh(target, tree)
   const text = (slots: readonly SlotRange[]) => MEASURES[by].text(sumOver(slots, weights))
   const configs = tree.chains
     .flatMap(({ config }) => config ?? [])

@@ -13,17 +13,15 @@ import {
 
 import { askServer, sourcesOf } from './backup/take-backup.ts'
 import type { ClusterTree } from './cluster-tree.ts'
-import { memberAccessOf } from './credentials.ts'
-
-type Access = Parameters<typeof memberAccessOf>[0]
+import { httpAccessOf, type Located } from './target/locate.ts'
 
 async function ask<Answer>(
-  args: Access,
+  target: Located,
   server: Parameters<typeof askServer>[0],
   path: string,
   schema: Schema<Answer>,
 ): Promise<Answer> {
-  const answer = await text(await askServer(server, path, memberAccessOf(args)))
+  const answer = await text(await askServer(server, path, httpAccessOf(target)))
   return parseJsonOrThrow(schema, answer, (problem) => new Error(`its answer cannot be read: ${problem}`))
 }
 
@@ -31,11 +29,11 @@ async function ask<Answer>(
  * Returns the size of each slot of a chain. One member reads all of its data for this.
  * @throws if no member answers.
  */
-export async function sizesOfChain(args: Access, tree: ClusterTree, chain: string): Promise<SlotSizes> {
+export async function sizesOfChain(target: Located, tree: ClusterTree, chain: string): Promise<SlotSizes> {
   let problem = 'no member of it serves'
   for (const source of sourcesOf(tree, chain)) {
     try {
-      return await ask(args, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
+      return await ask(target, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
     } catch (error) {
       problem = `${source.name}: ${(error as Error).message.trim()}`
     }
@@ -43,10 +41,10 @@ export async function sizesOfChain(args: Access, tree: ClusterTree, chain: strin
   throw new Error(`the slots of ${chain} cannot be counted: ${problem}`)
 }
 
-export async function bytesOfSlots(args: Access, tree: ClusterTree): Promise<number[]> {
+export async function bytesOfSlots(target: Located, tree: ClusterTree): Promise<number[]> {
   let all = zeroForEachSlot()
   for (const { chain, config } of tree.chains) {
-    const { bytes } = await sizesOfChain(args, tree, chain)
+    const { bytes } = await sizesOfChain(target, tree, chain)
     all = all.map((known, slot) => (rangesHave(config?.slots ?? [], slot) ? (bytes[slot] ?? 0) : known))
   }
   return all
@@ -56,9 +54,9 @@ export async function bytesOfSlots(args: Access, tree: ClusterTree): Promise<num
  * Returns the requests per second of each slot, summed over all servers.
  * @throws if a server does not answer.
  */
-export async function loadOfSlots(args: Access, { servers }: ClusterTree): Promise<number[]> {
+export async function loadOfSlots(target: Located, { servers }: ClusterTree): Promise<number[]> {
   const asked = [...servers.values()].map((server) =>
-    ask(args, server, '/slot-load', perSlotSchema).catch(({ message }: Error) => {
+    ask(target, server, '/slot-load', perSlotSchema).catch(({ message }: Error) => {
       throw new Error(`${server.server} does not tell its load: ${message.trim()}`)
     }),
   )

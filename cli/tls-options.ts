@@ -3,6 +3,7 @@
  * visible to everybody.
  */
 
+import type { UrlTls } from '../client/url.ts'
 import type { TlsFiles } from '../runtime/security/tls.ts'
 import { isMembersCertificate, MEMBER_UNIT } from '../transport/certificates.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
@@ -29,7 +30,6 @@ export interface TlsArguments {
   readonly 'tls-cert'?: string | undefined
   readonly 'tls-key'?: string | undefined
   readonly 'tls-ca'?: string | undefined
-  readonly 'secret-file'?: string | undefined
 }
 
 /**
@@ -48,27 +48,30 @@ export function tlsFilesOf(args: TlsArguments & { readonly 'tls-mutual': boolean
 }
 
 /**
- * Returns the TLS settings, or null if TLS is off.
+ * Reads the TLS files of a command. Without a CA, it trusts the authorities that Node.js trusts.
  * @throws {UsageError} if an option is missing, or a file cannot be read.
  */
-export function tlsOf(args: TlsArguments): TlsOptions | null {
-  const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca } = args
-  checkPair(args)
-  if (ca === undefined) {
-    if (cert === undefined) return null
-    throw new UsageError('--tls-cert and --tls-key need --tls-ca, which is what turns TLS on')
-  }
+export function clientTlsOf(
+  { ca, cert, key, servername }: UrlTls,
+  { hasSecret }: { readonly hasSecret: boolean },
+): TlsOptions {
+  checkPair({ 'tls-cert': cert, 'tls-key': key })
   const own =
     cert === undefined || key === undefined
       ? null
       : { cert: readOptionFile('--tls-cert', cert), key: readOptionFile('--tls-key', key) }
   // Instead of the cluster's secret, a command can use a certificate that was issued for a process of the
   // cluster. It then connects only to processes that also have such a certificate.
-  const isOperators = own !== null && args['secret-file'] === undefined && isMembers('--tls-cert', own.cert)
-  return { ca: readOptionFile('--tls-ca', ca), ...own, ...(isOperators && { unit: MEMBER_UNIT }) }
+  const isOperators = own !== null && !hasSecret && isMembers('--tls-cert', own.cert)
+  return {
+    ...(ca !== undefined && { ca: readOptionFile('--tls-ca', ca) }),
+    ...own,
+    ...(servername !== undefined && { servername }),
+    ...(isOperators && { unit: MEMBER_UNIT }),
+  }
 }
 
-function checkPair({ 'tls-cert': cert, 'tls-key': key }: TlsArguments): void {
+export function checkPair({ 'tls-cert': cert, 'tls-key': key }: TlsArguments): void {
   if ((cert === undefined) !== (key === undefined))
     throw new UsageError('--tls-cert and --tls-key belong together: give both, or neither')
 }

@@ -1,4 +1,4 @@
-/** Reads and writes users. They are stored in znodes that only holders of the cluster's secret can access. */
+/** Reads and writes users. They are stored in znodes that only the cluster and its admins can access. */
 
 import type { CoordinatorClient } from '../client/coordinator/client.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
@@ -12,8 +12,10 @@ import {
   userToJson,
 } from '../runtime/security/user-znode.ts'
 import { UsageError } from './arguments.ts'
-import { accessOf, type EnsembleArguments, withEnsemble } from './ensemble.ts'
+import { accessOf, type EnsembleArguments, withSession } from './ensemble.ts'
 import { required, several } from './option-kinds.ts'
+import { locate } from './target/locate.ts'
+import { targetOf } from './target/target.ts'
 
 export const userPositional = {
   user: required('Name of the user, such as ann'),
@@ -30,17 +32,22 @@ export const GRANTS_HELP = [
 
 /**
  * Opens a coordinator session that may read the znodes of the users.
- * @throws if we have neither the cluster's secret nor the certificate of a cluster process.
+ * @throws if we have neither the cluster's secret, the certificate of a cluster process, nor an admin's
+ * login.
  */
-export function withUsers<Result>(
+export async function withUsers<Result>(
   args: EnsembleArguments,
   work: (client: CoordinatorClient) => Promise<Result>,
 ): Promise<Result> {
-  if (accessOf(args).acl === undefined)
-    throw new UsageError(
-      'users belong to a cluster with a secret: give --secret-file FILE, the file that its servers were started with (`catenary secret` makes one), or where they know each other by --tls-mutual, a member’s --tls-cert',
-    )
-  return withEnsemble(args, work)
+  // In these commands, `user` and `password-file` describe the user who is changed, and not our own login.
+  const target = await locate(targetOf({ ...args, user: undefined, 'password-file': undefined }))
+  if (accessOf(target).acl !== undefined) return withSession(target, args, work)
+  if (target.silence !== null) throw new Error(target.silence)
+  if (target.user !== null)
+    throw new Error(`the user ${target.user.user} may not see or change users: that needs the grant admin:`)
+  throw new UsageError(
+    'users belong to a cluster with a secret: log in as an admin, or give --secret-file FILE, the file that its servers were started with (`catenary secret` makes one), or where they know each other by --tls-mutual, a member’s --tls-cert',
+  )
 }
 
 export function toUserName(text: string): string {

@@ -3,15 +3,12 @@ import { recoverChains } from '../../coordinator/manager/recovery.ts'
 import { newestOptions } from '../../protocol/cluster.ts'
 import { serverReportOf } from '../../server/status/report.ts'
 import { hearServers } from '../recover/from-servers.ts'
-import type { StoreArguments } from '../store.ts'
+import type { Target } from '../target/target.ts'
 import type { BackedUp } from './take-backup.ts'
 
 /** Collects what a backup needs to know about the cluster from the data servers, without the coordinators. */
-export async function clusterOfServers(
-  args: StoreArguments,
-  addresses: readonly string[],
-): Promise<BackedUp> {
-  const { asked, statuses: heard } = await hearServers(args, addresses)
+export async function clusterOfServers(target: Target): Promise<BackedUp> {
+  const { asked, statuses: heard } = await hearServers(target)
   const options = newestOptions(heard.flatMap(({ cluster }) => cluster ?? []))
   if (options === null)
     throw new Error(

@@ -4,6 +4,7 @@ import { command } from '../command.ts'
 import { flag, number, text, textOr } from '../option-kinds.ts'
 import { splitList } from '../options.ts'
 import { connectOptionsOf, storeOptions } from '../store.ts'
+import { targetOf } from '../target/target.ts'
 import { refuseOptions, refuseOtherOptions, writtenOptions } from '../unused-options.ts'
 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
@@ -69,7 +70,7 @@ const METHOD = grouped('Measurement:', {
 const { timeout: _, ...CONNECTION } = storeOptions
 const EXISTING = grouped('A cluster that is already running:', {
   ...CONNECTION,
-  servers: text('Run the load against these data servers, under a key prefix of its own'),
+  url: text('Run the load against the store with this URL, under a key prefix of its own'),
 })
 
 export const compareCommand = command({
@@ -94,13 +95,13 @@ export const compareCommand = command({
     '$0 compare --protocols craq,raft-lease,abd --reads 90 --keys zipfian --values 1000 --replicas 5 --link n5=20ms --rate 1000..50000':
       'your own experiment',
     '$0 compare narrow-link --replicas 7 --simulate': 'a published figure, changed and simulated',
-    '$0 compare --servers 10.0.0.1:7001 --ycsb B --rate 1k..50k': 'your own cluster',
+    '$0 compare --url catenary://10.0.0.1 --ycsb B --rate 1k..50k': 'your own cluster',
   },
   epilogue:
     'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/EXPERIMENTS.md explains all of them.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
     const { list, redraw, runCompare } = await import('../compare/run-compare.ts')
-    const { experiments: given = [], out, servers } = args
+    const { experiments: given = [], out } = args
     if (args.list) {
       refuseOtherOptions(['list'], 'does nothing beside --list')
       return list()
@@ -109,10 +110,11 @@ export const compareCommand = command({
       refuseOtherOptions(['redraw', 'out'], 'does nothing beside --redraw')
       return redraw(given, out)
     }
-    // CATENARY_SERVERS is meant for other commands, and must not direct a load at somebody's cluster.
-    const isExisting = servers !== undefined && writtenOptions().includes('servers')
-    if (isExisting) refuseOptions(['simulate'], 'cannot be combined with --servers')
-    else refuseOptions(Object.keys(EXISTING), 'needs --servers')
+    // CATENARY_URL and the profile are meant for other commands, and must not direct a load at a cluster.
+    const named = writtenOptions().find((name) => name === 'url' || name === 'servers')
+    const isExisting = named !== undefined
+    if (isExisting) refuseOptions(['simulate'], `cannot be combined with --${named}`)
+    else refuseOptions(Object.keys(EXISTING), 'needs --servers or --url')
 
     const { 'warm-up': warmUp, ...settings } = pick(args, { ...METHOD, ...CONDITIONS })
     const flags = {
@@ -127,7 +129,7 @@ export const compareCommand = command({
       files: isOwn ? given : [DEFAULT_EXPERIMENT],
       flags,
       cluster: isExisting
-        ? connectOptionsOf({ ...args, servers, timeout: storeOptions.timeout.default })
+        ? connectOptionsOf(targetOf({ ...args, timeout: storeOptions.timeout.default }))
         : null,
       out,
       data: args.data ?? out,
@@ -141,8 +143,8 @@ export const compareCommand = command({
 const pick = (args: Readonly<Record<string, unknown>>, options: object) =>
   Object.fromEntries(Object.entries(args).filter(([name, value]) => name in options && value !== undefined))
 
-/** Quotes a word for a shell, and hides the login of a broker's URL. */
+/** Quotes a word for a shell, and hides the login in a URL. */
 function quoted(word: string): string {
-  const shown = word.replace(/\/\/[^/@]*@/g, '//')
+  const shown = word.replace(/\/\/[^/]*@/g, '//')
   return /^[\w@%+=:,./-]+$/.test(shown) ? shown : `'${shown.replaceAll("'", "'\\''")}'`
 }

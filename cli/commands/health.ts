@@ -1,33 +1,31 @@
-import { type ServerStatus, StoreError } from '../../client/index.ts'
 import type { LiveHealth } from '../../learn/live/snapshot.ts'
 import { MIB } from '../cluster-status.ts'
 import { command } from '../command.ts'
+import { ensembleOptions } from '../ensemble.ts'
 import { lookAtAll } from '../health/look.ts'
 import { type Findings, problemsOf, progressOf } from '../health/problems.ts'
-import { coordinatorOption } from '../options.ts'
 import { say, sayJson, table } from '../output.ts'
-import { jsonOption, serversOf, storeOptions } from '../store.ts'
-import { askServersOf, type StatusArguments } from './status.ts'
+import { jsonOption } from '../store.ts'
+import { type Target, targetOf } from '../target/target.ts'
 
 export const healthCommand = command({
   command: 'health',
   describe: 'Look at all processes, and say what is wrong and what to do about it',
   options: {
     ...jsonOption,
-    ...storeOptions,
-    ...coordinatorOption,
-    timeout: { ...storeOptions.timeout, default: '3s' },
+    ...ensembleOptions,
+    timeout: { ...ensembleOptions.timeout, default: '3s' },
   },
   examples: {
     '$0 health': 'exit status 0: all is well; 1: something needs an operator',
     "$0 health --json | jq -r '.problems[]'": 'for other programs',
   },
   epilogue: [
-    'It asks every data server and every coordinator: versions, disks, leader, leases, lag, members, certificates. deploy/prometheus-rules.yaml has the',
+    'One address is enough: it finds and asks every data server and every coordinator: versions, disks, leader, leases, lag, members, certificates. deploy/prometheus-rules.yaml has the',
     'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains.',
   ].join(' '),
   handler: async (args) => {
-    const findings = await lookAtAll(args, await serversOrErrors(args))
+    const findings = await lookAtAll(targetOf(args))
     const problems = problemsOf(findings)
     if (problems.length > 0) process.exitCode = 1
     const progress = progressOf(findings)
@@ -38,23 +36,15 @@ export const healthCommand = command({
 })
 
 /** Runs the checks of `catenary health` for the health page of the live view. */
-export async function healthPage(args: StatusArguments): Promise<LiveHealth> {
-  const findings = await lookAtAll(args, await serversOrErrors(args))
+export async function healthPage(target: Target): Promise<LiveHealth> {
+  const findings = await lookAtAll(target)
   return {
-    command: `catenary health --servers ${serversOf(args)} --coordinator ${args.coordinator}`,
+    command: `catenary health --servers ${target.servers}`,
     problems: problemsOf(findings),
     head: HEAD,
     rows: cellsOf(findings),
   }
 }
-
-/** If no server answers, report that as a problem, and still check the coordinators. */
-const serversOrErrors = (args: StatusArguments): Promise<readonly ServerStatus[]> =>
-  askServersOf(args).catch((error: Error) => {
-    if (error.name === 'UsageError') throw error
-    const reason = new StoreError('CONNECTION_LOST', 'no answer')
-    return serversOf(args).map((server) => ({ server, status: null, error: reason }))
-  })
 
 function rowsOf({ coordinators, servers, certificates, tree }: Findings) {
   const ofCoordinators = coordinators.map(({ client, state, version, freeMiB }) => ({

@@ -1,14 +1,17 @@
 import type { InferredOptionTypes } from 'yargs'
-import type { ClientAddresses } from '../../learn/live/watch-cluster.ts'
+import type { ClientAddresses, WatchOptions } from '../../learn/live/watch-cluster.ts'
+import { basicAuthorization } from '../../transport/basic-authorization.ts'
 import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { authorizationOf, credentialsOptions } from '../credentials.ts'
+import { ensembleOptions } from '../ensemble.ts'
+import { httpAddressesOf } from '../http-addresses.ts'
 import { text } from '../option-kinds.ts'
-import { clusterOption, coordinatorOption, parseAddress, splitList, transportOption } from '../options.ts'
+import { parseAddress, splitList } from '../options.ts'
 import { note, say } from '../output.ts'
-import { credentialsFor, storeOptions } from '../store.ts'
-import { clientTlsOptions, tlsOf } from '../tls-options.ts'
-import { refuseOtherOptions } from '../unused-options.ts'
+import { type HttpAccess, httpAccessOf, locate } from '../target/locate.ts'
+import { settingsOfUrl } from '../target/settings.ts'
+import { credentialsOf, type Target, targetOf } from '../target/target.ts'
+import { refuseOptions, refuseOtherOptions, writtenOptions } from '../unused-options.ts'
 import { healthPage } from './health.ts'
 import { boardCommand } from './lab/board.ts'
 import { gradeCommand } from './lab/grade.ts'
@@ -16,17 +19,14 @@ import { portOption, servePage } from './lab/serve.ts'
 
 const options = {
   ...portOption,
-  connect: text(
-    'Running cluster to show: http ports of its processes, host:port,...; or client ports of some data servers',
-  ),
-  coordinator: text(
-    'For the health page: client addresses of the coordinators, if --connect names none of them',
-  ),
+  connect: {
+    type: 'string',
+    describe:
+      'Also show a running cluster. Without a value: the one that all commands use. Or its URL, or the http ports of its processes, host:port,...',
+  },
   export: text('Folder to write the page and the guide into, as a site that any web server can host'),
-  ...transportOption,
-  ...clusterOption,
-  ...credentialsOptions,
-  ...clientTlsOptions,
+  ...ensembleOptions,
+  timeout: { ...ensembleOptions.timeout, default: '3s' },
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
@@ -38,13 +38,10 @@ export const labCommand = command({
   options,
   examples: {
     '$0 lab': 'the page, with the real code in the browser',
-    '$0 lab --connect 127.0.0.1:8001,127.0.0.1:8002': 'and a running cluster, live',
+    '$0 lab --connect': 'and a running cluster, live',
     '$0 lab --export site': 'files for the web server of a course',
   },
-  epilogue: [
-    'Name the http ports of servers and coordinators (--http-port of each) to see everything: roles, terms, rates, latencies.',
-    'One data server is enough, by its http port or its client port: the page finds the other members, also those that join later.',
-  ].join('\n'),
+  epilogue: 'One data server is enough: the page finds the other members, also those that join later.',
   handler: async (args) => (args.export === undefined ? serve(args) : writeSite(args.export, args)),
 })
 
@@ -59,24 +56,42 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
 }
 
 async function serve(args: Arguments): Promise<void> {
-  const { port, connect, cluster, transport } = args
-  if (connect === undefined) refuseOtherOptions(['port'], 'is for --connect')
-  const addresses = connect === undefined ? null : splitList(connect)
-  if (addresses?.length === 0) throw new UsageError('--connect: name at least one host:port')
-  for (const address of addresses ?? []) checkAddress(address)
-  const authorization = authorizationOf(args)
-  const credentials = credentialsFor(args)
-  const tls = tlsOf(args)
-  const watch =
-    addresses === null ? {} : { watch: { addresses, cluster, transport, authorization, credentials, tls } }
-  const health = ({ servers, coordinators }: ClientAddresses) =>
+  const { port, connect = writtenOptions().includes('url') ? '' : undefined } = args
+  if (connect === undefined) {
+    refuseOtherOptions(['port'], 'is for --connect')
+    return servePage({ port })
+  }
+  if (connect !== '') refuseOptions(['url', 'servers'], 'and --connect both name a store: give one of them')
+  if (connect !== '' && !connect.includes('://')) return serveNamed(args, splitList(connect))
+  const given = connect === '' ? targetOf(args) : targetOf(args, settingsOfUrl(args, connect))
+  const target = await locate(given)
+  const watch = watchOf(target, httpAccessOf(target), await httpAddressesOf(target))
+  const health = ({ servers }: ClientAddresses) =>
     healthPage({
-      ...args,
-      timeout: '3s',
-      servers: servers.join(',') || storeOptions.servers.default,
-      coordinator: args.coordinator ?? (coordinators.join(',') || coordinatorOption.coordinator.default),
+      ...given,
+      servers: servers.length > 0 ? servers : target.servers,
+      likelyCoordinators: target.coordinators,
     })
-  await servePage({ port, health, ...watch })
+  await servePage({ port, watch, health })
+}
+
+/** Shows the processes whose http ports or native ports are named. */
+async function serveNamed(args: Arguments, addresses: readonly string[]): Promise<void> {
+  if (addresses.length === 0) throw new UsageError('--connect: name at least one host:port')
+  for (const address of addresses) checkAddress(address)
+  const target = targetOf({ ...args, url: undefined, servers: addresses.join(',') })
+  // No native port may be known, so there is no ticket. The http listeners get the password itself.
+  const access = target.user
+    ? { authorization: basicAuthorization(target.user), tls: target.tls }
+    : httpAccessOf({ ...target, ticket: null, silence: null })
+  const health = ({ servers, coordinators }: ClientAddresses) =>
+    healthPage({ ...target, servers, likelyCoordinators: coordinators })
+  await servePage({ port: args.port, watch: watchOf(target, access, addresses), health })
+}
+
+function watchOf(target: Target, access: HttpAccess, addresses: readonly string[]): WatchOptions {
+  const { cluster, transport } = target
+  return { addresses, cluster, transport, credentials: credentialsOf(target) ?? {}, ...access }
 }
 
 function checkAddress(address: string): void {

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes } from 'yargs'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { MEMBER_UNIT } from '../../transport/certificates.ts'
 import { UsageError } from '../arguments.ts'
@@ -7,7 +6,7 @@ import { flag, text } from '../option-kinds.ts'
 import { httpOptions, logOption } from '../options.ts'
 import { runUntilSignal } from '../run.ts'
 import { connectStore, storeOptions } from '../store.ts'
-import { tlsOf } from '../tls-options.ts'
+import { type Target, targetOf } from '../target/target.ts'
 
 const options = {
   broker: text(
@@ -36,11 +35,12 @@ export const natsGatewayCommand = command({
     const url = args.broker ?? args.transport
     if (!url.startsWith('nats:'))
       throw new UsageError('which broker? Name it by --broker nats://host:port, or by --transport')
-    const rights = rightsOfAskers(args)
+    const target = targetOf(args)
+    const rights = rightsOfAskers(target, args.insecure)
     return runUntilSignal(args['log-level'], async (logger) => {
-      const client = await connectStore(args)
+      const client = await connectStore(target)
       const { openNatsGateway } = await import('../nats-gateway/gateway.ts')
-      const { cluster, feed } = args
+      const [{ cluster }, { feed }] = [target, args]
       const gateway = await openNatsGateway({
         client,
         url,
@@ -71,13 +71,15 @@ const EVERYTHING = 'read and write all keys'
  * same, because the gateway cannot tell them apart and uses one login for all.
  * @throws {UsageError} if they would get the operator's permissions without `--insecure`.
  */
-function rightsOfAskers(args: InferredOptionTypes<typeof options>): string {
+function rightsOfAskers({ transport, user, secret, tls, profile }: Target, insecure: boolean): string {
   // Over nats the servers have no logins, because the broker's accounts control access.
-  if (args.transport.startsWith('nats:')) return EVERYTHING
-  if (args.user !== undefined) return `do what the user ${args.user} may: \`catenary user list\` shows it`
-  const tls = tlsOf(args)
-  const isOperator = args['secret-file'] !== undefined || tls?.unit === MEMBER_UNIT
-  if (isOperator && !args.insecure)
+  if (transport.startsWith('nats:')) return EVERYTHING
+  // An admin's profile was saved for that person's commands, and not for everybody at the broker.
+  const isSavedAdmin = Boolean(profile?.ticket?.treeId) && profile?.ticket?.user === user?.user
+  if (user !== null && !isSavedAdmin)
+    return `do what the user ${user.user} may: \`catenary user list\` shows it`
+  const isOperator = isSavedAdmin || secret !== null || tls?.unit === MEMBER_UNIT
+  if (isOperator && !insecure)
     throw new UsageError(
       'everybody at the broker could read, change and delete everything in the name of the operator. Give --user NAME --password-file FILE instead: ' +
         'the grants of that user bound what they may do. --insecure serves them all the same',

@@ -45,8 +45,8 @@ export const rebalanceCommand = command({
     const { by, plan, auto, wait } = args
     if (plan) refuseOptions(['auto', 'wait'], 'does nothing beside --plan, which changes nothing')
     if (auto !== undefined) refuseOptions(['wait'], 'does nothing beside --auto')
-    await withEnsemble({ ...args, endless: wait }, async (client) => {
-      if (by !== undefined) return rebalanceSlots(client, by, args)
+    await withEnsemble({ ...args, endless: wait }, async (client, target) => {
+      if (by !== undefined) return rebalanceSlots(client, target, by, args)
       const tree = await readClusterTree(client)
       if (hasFixedMembers(tree.options.replication))
         throw new Error('the members of a quorum are fixed when the cluster is created: nothing can be moved')

@@ -7,12 +7,14 @@ import { keysIn, readBackup } from '../backup/backup-file.ts'
 import { restoreBackup } from '../backup/restore-backup.ts'
 import { restoreZnodes } from '../backup/saved-znodes.ts'
 import { command } from '../command.ts'
-import { withEnsemble } from '../ensemble.ts'
+import { ensembleOptions, withEnsemble } from '../ensemble.ts'
 import { flag, required } from '../option-kinds.ts'
-import { coordinatorOption, outstandingOption } from '../options.ts'
+import { outstandingOption } from '../options.ts'
 import { fail, note } from '../output.ts'
 import { Progress } from '../records/progress.ts'
-import { storeOptions, withStore } from '../store.ts'
+import { withServers } from '../server-statuses.ts'
+import { withClient } from '../store.ts'
+import { targetOf } from '../target/target.ts'
 import { refuseOptions } from '../unused-options.ts'
 import { znodeOptions } from '../znodes.ts'
 import { checkedBackup } from './backup/verify.ts'
@@ -23,9 +25,8 @@ const options = {
     'Restore missing znodes of the coordinators instead of keys: users, and data of applications. With --overwrite, also replace existing ones',
   ),
   auth: znodeOptions.auth,
-  ...coordinatorOption,
   ...outstandingOption,
-  ...storeOptions,
+  ...ensembleOptions,
 } as const
 
 const positionals = {
@@ -42,7 +43,7 @@ export const restoreCommand = command({
   examples: {
     '$0 restore monday.backup': 'checks the whole file first',
     '$0 restore monday.backup --overwrite': 'goes on where a restore was interrupted',
-    '$0 restore monday.backup --tree --coordinator 10.0.0.1:2181': 'users and znodes',
+    '$0 restore monday.backup --tree': 'users and znodes',
   },
   epilogue: [
     'Keys, values and moments of expiry are as they were; what has expired since is left out. Versions are new: they count the writes of a',
@@ -56,7 +57,7 @@ export const restoreCommand = command({
     const { znodes = 0 } = head
     note(`${args.file} is whole: ${keysIn(chains)} keys, ${znodes} znodes`)
     if (args.tree) return restoreTree(args)
-    await withStore(args, (client) => restore(client, args, outstandingMax))
+    await withClient(await withServers(targetOf(args)), (client) => restore(client, args, outstandingMax))
   },
 })
 

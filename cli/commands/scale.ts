@@ -12,6 +12,7 @@ import { flag, number, text } from '../option-kinds.ts'
 import { note, say } from '../output.ts'
 import { checkPlacement } from '../placement.ts'
 import { orderChainCount, ordersUnderWay } from '../scale-chains.ts'
+import type { Located } from '../target/locate.ts'
 import { waitFor } from '../wait-for.ts'
 import { refuseWeaker, yesOption } from '../weaker.ts'
 
@@ -50,20 +51,21 @@ export const scaleCommand = command({
     if (replicas === undefined && chains === undefined)
       throw new UsageError('say what is to change: --replicas or --chains')
     if (replicas === undefined && chain !== undefined) throw new UsageError('--chain belongs to --replicas')
-    await withEnsemble({ ...args, endless: args.wait }, async (client) => {
+    await withEnsemble({ ...args, endless: args.wait }, async (client, target) => {
       if (replicas !== undefined) await scaleMembers(client, { ...args, replicas })
-      if (chains !== undefined) await scaleChains(client, { ...args, chains })
+      if (chains !== undefined) await scaleChains(client, target, { ...args, chains })
     })
   },
 })
 
 async function scaleChains(
   client: CoordinatorClient,
+  target: Located,
   args: Arguments & { readonly chains: number },
 ): Promise<void> {
   const { chains, wait } = args
   const before = await readClusterTree(client)
-  const names = await orderChainCount(client, chains, accessOf(args).acl)
+  const names = await orderChainCount(client, chains, accessOf(target).acl)
   const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
   say(`the cluster is to have ${counted}: the slots are shared out among ${names.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) note(COMMON_TAG)

@@ -1,7 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
-import { type ServerStatus, StoreError } from '../../client/index.ts'
-import { toDuration } from '../arguments.ts'
 import {
   alarmsOf,
   chainLine,
@@ -12,26 +10,22 @@ import {
   serverLine,
   statusJson,
 } from '../cluster-status.ts'
-import { readClusterTree } from '../cluster-tree.ts'
 import { command } from '../command.ts'
-import { type EnsembleArguments, withEnsemble } from '../ensemble.ts'
+import { ensembleOptions } from '../ensemble.ts'
 import { flag } from '../option-kinds.ts'
-import { coordinatorOption } from '../options.ts'
 import { interrupted, note, say } from '../output.ts'
-import { askServers } from '../recover/ask-servers.ts'
-import { jsonOption, type StoreArguments, serversOf, storeOptions, withStore } from '../store.ts'
+import { isForGood, serverStatuses } from '../server-statuses.ts'
+import { jsonOption } from '../store.ts'
+import { targetOf } from '../target/target.ts'
 
 const options = {
   watch: flag('Show it again every second until Ctrl-C'),
   ...jsonOption,
-  ...storeOptions,
-  ...coordinatorOption,
-  timeout: { ...storeOptions.timeout, default: '3s' },
+  ...ensembleOptions,
+  timeout: { ...ensembleOptions.timeout, default: '3s' },
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
-
-export type StatusArguments = StoreArguments & EnsembleArguments
 
 const EVERY_MS = 1_000
 const HOME_AND_CLEAR = '\x1b[H\x1b[J'
@@ -51,7 +45,7 @@ export const statusCommand = command({
     'file, free: the size of the file of its store, and the share of it that `catenary compact` would give back to the disk.',
     'lease: how long it may go on answering strong reads by itself without hearing from the coordinator. A server without readers has none.',
     '! before a line: what a chain or a server waits for, or lacks.',
-    'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked (--coordinator).',
+    'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked, if they are known.',
   ].join('\n'),
   handler: async (args) => (args.watch ? watch(args) : say(await statusText(args, args.json))),
 })
@@ -74,44 +68,8 @@ async function watch(args: Arguments): Promise<void> {
   process.exit(0) // do not wait for a pending status request
 }
 
-/** Extends the error that no server answered with the chain manager's notes about the chains. */
-async function explained(args: StatusArguments, error: Error): Promise<Error> {
-  const notes = await withEnsemble(args, readClusterTree).then(
-    (tree) => noteLines(tree.notes),
-    () => [],
-  )
-  if (notes.length === 0) return error
-  return new Error([error.message, 'The manager says:', ...notes].join('\n'), { cause: error })
-}
-
-/** Whether a second try would fail in the same way. */
-const isForGood = (error: Error & { code?: unknown }) =>
-  error.name === 'UsageError' || error.code === 'BAD_ARGUMENT'
-
-/**
- * Asks each server directly. A normal client fails if no server is serving, for example after a restart
- * without coordinators.
- */
-async function askOneByOne(args: StatusArguments, failure: Error): Promise<ServerStatus[]> {
-  if (isForGood(failure)) throw failure
-  const asked = await askServers(args, serversOf(args), toDuration(args.timeout, '--timeout'))
-  if (asked.every(({ status }) => status === null)) throw await explained(args, failure)
-  return asked.map(({ address, status, error }) =>
-    status === null
-      ? { server: address, status, error: new StoreError('CONNECTION_LOST', error) }
-      : { server: status.server, status, error: null },
-  )
-}
-
-/**
- * Asks all data servers for their status.
- * @throws if none of them answers.
- */
-export const askServersOf = (args: StatusArguments): Promise<readonly ServerStatus[]> =>
-  withStore(args, (client) => client.status()).catch((error: Error) => askOneByOne(args, error))
-
-async function statusText(args: StatusArguments, json: boolean): Promise<string> {
-  const servers = await askServersOf(args)
+async function statusText(args: Arguments, json: boolean): Promise<string> {
+  const servers = await serverStatuses(targetOf(args))
   if (servers.every(({ error }) => error !== null)) process.exitCode = 1
   const chains = chainsOf(servers)
   if (json) return JSON.stringify(statusJson(chains, servers))

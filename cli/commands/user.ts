@@ -22,6 +22,9 @@ import {
   withUsers,
 } from '../users.ts'
 
+/** These commands take their own login from the URL or the profile, because `user` is the user to change. */
+const { user: _user, 'password-file': _passwordFile, ...loginOptions } = ensembleOptions
+
 const addUserCommand = command({
   command: 'add <user> [grants..]',
   describe: 'Add a user with a password and grants',
@@ -29,7 +32,7 @@ const addUserCommand = command({
     ...userPositional,
     grants: { ...grantsPositional.grants, demandOption: false, default: [] as string[] } as const,
   },
-  options: { ...passwordFileOption, ...ensembleOptions },
+  options: { ...passwordFileOption, ...loginOptions },
   examples: {
     '$0 user add ann write:users/ read:public/': 'asks for the password',
     '$0 user add backup admin: --password-file backup.password': 'may do everything',
@@ -50,7 +53,7 @@ const passwdUserCommand = command({
   command: 'passwd <user>',
   describe: 'Change the password of a user, and close connections that used the old one',
   positionals: userPositional,
-  options: { ...passwordFileOption, ...ensembleOptions },
+  options: { ...passwordFileOption, ...loginOptions },
   examples: {
     '$0 user passwd ann': 'asks for it',
     '$0 user passwd app --password-file app.password': 'takes it from a file',
@@ -65,13 +68,13 @@ const passwdUserCommand = command({
 })
 
 const grantPositionals = { ...userPositional, ...grantsPositional } as const
-type Arguments = InferredOptionTypes<typeof ensembleOptions & typeof grantPositionals>
+type Arguments = InferredOptionTypes<typeof loginOptions & typeof grantPositionals>
 
 const grantUserCommand = command({
   command: 'grant <user> <grants..>',
   describe: 'Add grants to a user; they apply at once',
   positionals: grantPositionals,
-  options: ensembleOptions,
+  options: loginOptions,
   examples: {
     '$0 user grant ann read:public/': 'besides what she may do already',
   },
@@ -83,7 +86,7 @@ const revokeUserCommand = command({
   command: 'revoke <user> <grants..>',
   describe: 'Remove grants from a user; they end at once',
   positionals: grantPositionals,
-  options: ensembleOptions,
+  options: loginOptions,
   examples: {
     '$0 user revoke ann read:public/': 'a grant as `catenary user list` shows it',
   },
@@ -106,7 +109,7 @@ const removeUserCommand = command({
   command: 'remove <user>',
   describe: 'Remove a user, and close all connections of this user',
   positionals: userPositional,
-  options: ensembleOptions,
+  options: loginOptions,
   examples: {
     '$0 user remove ann': '',
   },
@@ -119,7 +122,7 @@ const removeUserCommand = command({
 const listUsersCommand = command({
   command: 'list',
   describe: 'List the users and their grants',
-  options: { ...jsonOption, ...ensembleOptions },
+  options: { ...jsonOption, ...loginOptions },
   examples: {
     '$0 user list': '',
     "$0 user list --json | jq '.[].name'": 'for other programs',
@@ -151,8 +154,8 @@ export const userCommand = command({
     listUsersCommand,
   ],
   examples: {
-    '$0 user add ann write:users/ --secret-file cluster.secret': 'asks for her password',
-    '$0 user list --secret-file cluster.secret': 'who there is',
+    '$0 user add ann write:users/': 'asks for her password',
+    '$0 user list --secret-file cluster.secret': 'with the secret instead of an admin’s login',
   },
   epilogue: 'Users are kept by the coordinators. Changes reach all servers at once.',
 })

@@ -2,7 +2,7 @@
 import { type Lab, type LabOptions, openLab } from '../../learn/page/serve/open-lab.ts'
 import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { healthPage } from '../commands/health.ts'
-import { clusterOption } from '../options.ts'
+import { targetOf } from '../target/target.ts'
 
 const PORT = 8300
 
@@ -17,13 +17,14 @@ export async function openDemoPage(cluster: LocalCluster, busy: () => string | n
   const options: Omit<LabOptions, 'port'> = {
     watch: { addresses: [...names.keys()], names },
     health: () =>
-      healthPage({
-        cluster: clusterOption.cluster.default,
-        transport: cluster.options.transport ?? 'tcp',
-        timeout: '3s',
-        servers: cluster.clientServers.join(','),
-        coordinator: cluster.coordinatorAddresses.join(','),
-      }),
+      healthPage(
+        targetOf({
+          transport: cluster.options.transport ?? 'tcp',
+          timeout: '3s',
+          servers: cluster.clientServers.join(','),
+          coordinator: cluster.coordinatorAddresses.join(','),
+        }),
+      ),
     controls: {
       busy,
       processes: () => cluster.processes.map(({ name, isRunning }) => ({ name, runs: isRunning })),

@@ -9,21 +9,25 @@ import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { chainsOf, statusesOf } from '../cluster-status.ts'
 import { readClusterTree } from '../cluster-tree.ts'
-import { type EnsembleArguments, withEnsemble } from '../ensemble.ts'
+import { withSession } from '../ensemble.ts'
 import { clientAddressesOf, readConfig } from '../ensemble-members.ts'
 import { environmentOf, lookAtMembers } from '../look-at-members.ts'
-import { tlsOf } from '../tls-options.ts'
+import { isForGood, serverStatuses } from '../server-statuses.ts'
+import { type Located, locate } from '../target/locate.ts'
+import { RefusedError, type Target } from '../target/target.ts'
 import type { Findings, SeenCoordinator } from './problems.ts'
 
 const DAY_MS = 86_400_000
 const HANDSHAKE_MS = 2000
 
-export async function lookAtAll(
-  args: EnsembleArguments,
-  servers: readonly ServerStatus[],
-): Promise<Findings> {
-  const tls = tlsOf(args)
-  const addresses = await coordinatorAddresses(args, tls)
+/** @throws {RefusedError} a data server does not accept the login. */
+export async function lookAtAll(given: Target): Promise<Findings> {
+  const target = await locate(given)
+  const { tls } = target
+  const [{ servers, silence }, addresses] = await Promise.all([
+    lookAtServers(target),
+    coordinatorAddresses(target),
+  ])
   const coordinators = await Promise.all(addresses.map((address) => lookAtCoordinator(address, tls)))
   const listeners = new Map([
     ...addresses.map((address) => [`coordinator ${addressText(address)}`, address] as const),
@@ -35,18 +39,37 @@ export async function lookAtAll(
     if (days !== null) certificates.set(process, days)
   }
   const hasLeader = coordinators.some(({ serves }) => serves)
-  const tree = hasLeader ? await withEnsemble(args, readClusterTree).catch(() => null) : null
-  return { chains: chainsOf(servers), servers, coordinators, certificates, ...(tree !== null && { tree }) }
+  const tree = hasLeader ? await withSession(target, {}, readClusterTree).catch(() => null) : null
+  return {
+    chains: chainsOf(servers),
+    servers,
+    coordinators,
+    certificates,
+    ...(silence !== null && { silence }),
+    ...(tree !== null && { tree }),
+  }
 }
+
+/** Asks all data servers. If none answers, that is a finding, and the coordinators are still checked. */
+const lookAtServers = (target: Located) =>
+  serverStatuses(target).then(
+    (servers) => ({ servers, silence: null }),
+    (error: Error) => {
+      if (isForGood(error) || error instanceof RefusedError) throw error
+      const servers = target.servers.map((server): ServerStatus => ({ server, status: null, error }))
+      return { servers, silence: error.message }
+    },
+  )
 
 /**
  * Returns the addresses of all coordinators, as the coordinators themselves list them. If they do not answer,
- * returns the addresses on the command line.
+ * returns the addresses that an option, a data server or the profile names.
  */
-async function coordinatorAddresses(args: EnsembleArguments, tls: TlsSource | null): Promise<Address[]> {
-  const named = [...parseServers(args.coordinator).addresses]
-  if (!(await lookAtMembers(named, tls)).some(({ serves }) => serves)) return named
-  const config = await withEnsemble(args, readConfig).catch(() => null) // Apache ZooKeeper may list none
+export async function coordinatorAddresses(target: Located): Promise<Address[]> {
+  if (target.coordinators.length === 0) return []
+  const named = [...parseServers(target.coordinators).addresses]
+  if (!(await lookAtMembers(named, target.tls)).some(({ serves }) => serves)) return named
+  const config = await withSession({ ...target, ticket: null }, {}, readConfig).catch(() => null) // Apache ZooKeeper may list none
   return config === null ? named : clientAddressesOf(config)
 }
 

@@ -15,6 +15,9 @@ export interface SeenCoordinator extends SeenMember {
 export interface Findings {
   readonly chains: readonly ChainPicture[]
   readonly servers: readonly ServerStatus[]
+  /** Why no data server has answered, with advice. Absent if one has. */
+  readonly silence?: string
+  /** The coordinators that were asked. Empty if nobody has told us where they are. */
   readonly coordinators: readonly SeenCoordinator[]
   /** Days until the certificate of each process expires. Those without TLS are missing. */
   readonly certificates: ReadonlyMap<string, number>
@@ -51,21 +54,27 @@ export const progressOf = ({ servers }: Findings): string[] =>
   notesOf(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
 
 /**
- * Reports members of chains that do not answer. A server that was replaced or removed is not reported, even
- * if other servers still remember it.
+ * Reports servers that do not answer, if they are members of a chain, or if a chain lacks members. A server
+ * that was replaced is not reported, even if other servers still remember it.
  */
-function silentServers({ chains, servers }: Findings): string[] {
+function silentServers({ chains, servers, silence }: Findings): string[] {
   if (servers.every(({ error }) => error !== null))
-    return ['no data server answers: are they running? --servers names others']
+    return [`no data server answers: ${silence ?? 'are they running?'}`]
   const members = new Set(chains.flatMap((chain) => chain.members.map(({ server }) => server as string)))
+  const areAllNeeded = chains.some(lacksMembers)
   return servers.flatMap(({ server, error }) =>
-    error === null || !members.has(server)
-      ? []
-      : [`${server} does not answer: start it. If it is lost for good, start a new server`],
+    error !== null && (areAllNeeded || members.has(server))
+      ? [`${server} does not answer: start it. If it is lost for good, start a new server`]
+      : [],
   )
 }
 
+const servingCount = ({ members }: ChainPicture) => members.filter(({ serving }) => serving).length
+const lacksMembers = (chain: ChainPicture) => chain.wanted !== null && servingCount(chain) < chain.wanted
+
 function coordinatorProblems({ coordinators }: Findings): string[] {
+  if (coordinators.length === 0)
+    return ['the coordinators were not asked, because no data server has named them: --coordinator does']
   const silent = coordinators.filter(({ answers }) => !answers)
   return [
     ...(coordinators.some(({ serves }) => serves)
@@ -102,8 +111,12 @@ function versionProblems({ coordinators, servers }: Findings): string[] {
 function chainProblems(picture: ChainPicture): string[] {
   const { chain, members, wanted, rows } = picture
   const problems: string[] = []
-  if (wanted !== null && members.filter(({ serving }) => serving).length < wanted)
-    problems.push(`${chain} has fewer than ${wanted} serving members: if this lasts, start another server`)
+  if (lacksMembers(picture)) {
+    const danger = servingCount(picture) === 1 ? ', and is not redundant' : ''
+    problems.push(
+      `${chain} has fewer than ${wanted} serving members${danger}: if this lasts, start another server`,
+    )
+  }
   for (const { server, replica } of rows) {
     const lag = lagOf(picture, replica)
     if (lag > LAG_MAX && members.some((member) => member.server === server))

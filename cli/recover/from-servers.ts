@@ -6,23 +6,17 @@ import type { Kept } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { serverReportOf } from '../../server/status/report.ts'
-import { toDuration } from '../arguments.ts'
 import { note } from '../output.ts'
-import type { StoreArguments } from '../store.ts'
-import { type Asked, askServers } from './ask-servers.ts'
-
-export interface RecoverArguments extends StoreArguments {
-  /** Whether to continue even if a server that did not answer may know a newer configuration. */
-  readonly force: boolean
-}
+import { type Asked, askServers } from '../target/ask-servers.ts'
+import type { Target } from '../target/target.ts'
 
 export interface Heard {
   readonly asked: readonly Asked[]
   readonly statuses: readonly DataServerStatus[]
 }
 
-export async function hearServers(args: StoreArguments, addresses: readonly string[]): Promise<Heard> {
-  const asked = await askServers(args, addresses, toDuration(args.timeout, '--timeout'))
+export async function hearServers(target: Target): Promise<Heard> {
+  const asked = await askServers(target)
   return { asked, statuses: asked.flatMap(({ status }) => (status === null ? [] : [status])) }
 }
 
@@ -35,11 +29,11 @@ const NOTICE_MS = 3000
  * a lease from them.
  * @throws if a server keeps hearing them. They are then still alive, and new ones must not start beside them.
  */
-export async function hearUnled(args: StoreArguments, addresses: readonly string[]): Promise<Heard> {
+export async function hearUnled(target: Target): Promise<Heard> {
   const startMs = performance.now()
   for (;;) {
     const askedAfterMs = performance.now() - startMs
-    const heard = await hearServers(args, addresses)
+    const heard = await hearServers(target)
     const led = heard.statuses.find(({ hearsCoordinators }) => hearsCoordinators)
     if (led === undefined && heard.statuses.every(({ leaseMs }) => leaseMs === 0)) return heard
     if (led !== undefined && askedAfterMs > Math.max(NOTICE_MS, led.cluster?.sessionTimeoutMs ?? 0))

@@ -15,16 +15,17 @@ import {
   serverPath,
   syncedPath,
 } from '../../runtime/cluster-znodes.ts'
-import { splitList } from '../options.ts'
-import { hearUnled, newestOf, type RecoverArguments } from './from-servers.ts'
+import type { Target } from '../target/target.ts'
+import { hearUnled, newestOf } from './from-servers.ts'
 
 /**
  * Writes the data servers' newer chain configurations into the surviving coordinator's znodes, before that
  * coordinator starts again. The lost coordinators may have committed configurations that the survivor lacks,
  * and the chain manager must not reuse their epoch numbers. If the znodes describe no cluster, nothing is
  * changed.
+ * @param force - whether to go on even if a server that did not answer may know a newer configuration.
  */
-export async function reviseTree(tree: StoppedTree, args: RecoverArguments): Promise<void> {
+export async function reviseTree(tree: StoppedTree, target: Target, force: boolean): Promise<void> {
   const options = clusterOptionsFromJson(tree.read(PATHS.cluster) ?? '')
   if (options === null) return
   const configurations = tree
@@ -35,10 +36,10 @@ export async function reviseTree(tree: StoppedTree, args: RecoverArguments): Pro
     .childrenOf(PATHS.servers)
     .map((server) => registrationFromJson(tree.read(serverPath(server)) ?? ''))
     .filter((registration) => registration !== null)
-  const isTcp = args.transport === 'tcp'
+  const isTcp = target.transport === 'tcp'
   const known = registered.map(({ server, host, port }) => (isTcp ? addressText({ host, port }) : server))
-  const addresses = [...new Set([...known, ...splitList(args.servers)])]
-  const recovered = newestOf(await hearUnled(args, addresses), { options, configurations }, args.force)
+  const servers = [...new Set([...known, ...target.servers])]
+  const recovered = newestOf(await hearUnled({ ...target, servers }), { options, configurations }, force)
   for (const config of recovered.configurations) {
     const kept = configurations.find(({ chain }) => chain === config.chain)
     if (kept !== undefined && kept.epoch >= config.epoch) continue

@@ -14,9 +14,9 @@ import { waitFor } from '../../wait-for.ts'
 import { removeMarker } from './drain.ts'
 
 export const addCommand = command({
-  command: 'add <servers..>',
+  command: 'add <ids..>',
   describe: 'Use drained servers again, and wait until they are members',
-  positionals: { servers: several('Ids of data servers, such as n1') },
+  positionals: { ids: several('Ids of data servers, such as n1') },
   options: {
     wait: flagOn('Wait until each server is a member, or no chain needs it'),
     ...ensembleOptions,
@@ -30,7 +30,7 @@ export const addCommand = command({
     'that no chain needs stand by, and replace the next one that fails. This command takes the drain marker off those named.',
   ].join(' '),
   handler: async (args) => {
-    const { servers, wait } = args
+    const { ids: servers, wait } = args
     await withEnsemble({ ...args, endless: wait }, async (client) => {
       const tree = await readClusterTree(client)
       const unknown: string[] = []

@@ -1,9 +1,8 @@
-import type { InferredOptionTypes } from 'yargs'
 import { parseServers } from '../../../client/coordinator/addresses.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { addressText } from '../../../protocol/address.ts'
 import { command } from '../../command.ts'
-import { withEnsemble } from '../../ensemble.ts'
+import { coordinatorsOf, withSession } from '../../ensemble.ts'
 import {
   clientAddressesOf,
   configJson,
@@ -13,47 +12,54 @@ import {
 } from '../../ensemble-members.ts'
 import { lookAtMembers, type SeenMember } from '../../look-at-members.ts'
 import { fail, say, sayJson, table } from '../../output.ts'
-import { tlsOf } from '../../tls-options.ts'
-
-type Arguments = InferredOptionTypes<typeof memberOptions>
+import { type Located, locate } from '../../target/locate.ts'
+import { targetOf } from '../../target/target.ts'
 
 export const listCoordinatorsCommand = command({
   command: 'list',
   describe: 'Show the members of the ensemble, and which of them answer',
   options: memberOptions,
   examples: {
-    '$0 coordinator list --coordinator 127.0.0.1:2181': '',
+    '$0 coordinator list': '',
+    '$0 coordinator list --coordinator 10.0.0.1:2181': 'while no data server answers',
   },
   handler: async (args) => {
-    const tls = tlsOf(args)
-    const named = await lookAtMembers(parseServers(args.coordinator).addresses, tls)
+    const target = await locate(targetOf(args))
+    const { tls } = target
+    const named = await lookAtMembers(parseServers(coordinatorsOf(target)).addresses, tls)
     if (!named.some(({ serves }) => serves)) return showWithoutMajority(named, args.json)
-    const config = await withEnsemble(args, readConfig)
+    const config = await withSession(target, args, readConfig)
     const others = clientAddressesOf(config).filter(
       (address) => !named.some(({ client }) => client === addressText(address)),
     )
     const seen = [...named, ...(await lookAtMembers(others, tls))]
     show(config, seen, args.json)
-    await warnOfOthers(args, config, seen)
+    await warnOfOthers(target, config, seen)
   },
 })
 
-const ONE_ANSWERS = '3s'
+const ANSWER_MS = 3000
 const rowsOf = (config: EnsembleConfig) => JSON.stringify(configJson(config).members)
 
 /**
- * Warns if the coordinators on the command line belong to more than one ensemble (Raft group). That can
+ * Warns if the coordinators that we know belong to more than one ensemble (Raft group). That can
  * happen if some were started with empty directories. Data servers would refuse the second ensemble, but
  * other clients could connect to either.
  */
 async function warnOfOthers(
-  args: Arguments,
+  target: Located,
   config: EnsembleConfig,
   seen: readonly SeenMember[],
 ): Promise<void> {
   const serving = seen.filter(({ serves }) => serves)
+  // Ask each one whatever its cluster is, because a foreign one is what we look for.
+  const { clusterId: _, ...anyCluster } = target
   const ask = ({ client }: SeenMember) =>
-    withEnsemble({ ...args, coordinator: client, timeout: ONE_ANSWERS }, readConfig).catch(() => null)
+    withSession(
+      { ...anyCluster, ticket: null, coordinators: [client], timeoutMs: ANSWER_MS },
+      {},
+      readConfig,
+    ).catch(() => null)
   const configs = await Promise.all(serving.map(ask))
   const foreign = serving.filter((_, i) => {
     const other = configs[i]
@@ -66,8 +72,8 @@ async function warnOfOthers(
 }
 
 /**
- * Prints only the coordinators that the command line names. The full list of coordinators cannot be read
- * while they have no leader.
+ * Prints only the coordinators that an option or a data server names. The full list of coordinators cannot be
+ * read while they have no leader.
  */
 function showWithoutMajority(members: readonly SeenMember[], json: boolean): void {
   const rows = members.map(({ client, state }) => [client, state])
@@ -75,7 +81,7 @@ function showWithoutMajority(members: readonly SeenMember[], json: boolean): voi
   else say(table(['clients', 'state'], rows))
   const count = members.filter(({ answers }) => answers).length
   fail(
-    `no majority: ${count} of the ${members.length} coordinators that --coordinator names answer, and none has a leader. Start the others. If they are lost for good, \`catenary coordinator recover --help\``,
+    `no majority: ${count} of the ${members.length} known coordinators answer, and none has a leader. Start the others. If they are lost for good, \`catenary coordinator recover --help\``,
   )
 }
 

@@ -6,16 +6,20 @@ import { foundNewEnsemble } from '../../../coordinator/process/new-ensemble.ts'
 import { addressText } from '../../../protocol/address.ts'
 import { UsageError } from '../../arguments.ts'
 import { command } from '../../command.ts'
-import { credentialsOptions } from '../../credentials.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
+import { withEnsemble } from '../../ensemble.ts'
 import { flag, text } from '../../option-kinds.ts'
-import { clusterOption, splitList, transportOption } from '../../options.ts'
+import { coordinatorOption } from '../../options.ts'
 import { say, sayJson, table } from '../../output.ts'
 import { actAsOwnerOf } from '../../recover/directory-owner.ts'
 import { hearServers, hearUnled, newestOf } from '../../recover/from-servers.ts'
 import { reviseTree } from '../../recover/kept-tree.ts'
 import { jsonOption } from '../../store.ts'
+import { targetOptions } from '../../target/options.ts'
+import { targetOf } from '../../target/target.ts'
 import { refuseOptions } from '../../unused-options.ts'
+
+/** A recovery finds nothing by itself: the operator names the servers and the new coordinators. */
+const { url: _url, servers: _servers, 'cluster-id': _clusterId, ...loginOptions } = targetOptions
 
 const options = {
   'from-servers': {
@@ -34,10 +38,8 @@ const options = {
   force: flag('Go on even if a silent data server may have acknowledged writes that no other has'),
   overwrite: flag('With --from-servers: replace the tree of another cluster that uses these coordinators'),
   ...jsonOption,
-  ...ensembleOptions,
-  ...credentialsOptions,
-  ...clusterOption,
-  ...transportOption,
+  ...coordinatorOption,
+  ...loginOptions,
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
@@ -65,23 +67,24 @@ async function fromServers(args: Arguments): Promise<void> {
   if (servers === '') throw new UsageError('say from what: --from-servers, or --force-new-cluster')
   if (args.id !== undefined || args.data !== undefined)
     throw new UsageError('--id and --data belong to --force-new-cluster')
-  const storeArgs = { ...args, servers }
-  const { recovered, written } = await withEnsemble({ ...args, endless: true }, async (client) => {
-    const old = await readOldTree(client)
-    const addresses = splitList(servers)
-    let heard = await hearServers(storeArgs, addresses)
-    const there = old.cluster?.options ?? null
-    const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
-    if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
-      throw new Error(
-        `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name others with --coordinator; or add --overwrite, if nothing of that cluster is needed`,
-      )
-    if (!isTheirs) heard = await hearUnled(storeArgs, addresses)
-    const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
-    const kept = there === null || !isTheirs ? null : { options: there, configurations }
-    const newest = newestOf(heard, kept, args.force)
-    return { recovered: newest, written: await writeTree(client, old, newest) }
-  })
+  const { recovered, written } = await withEnsemble(
+    { ...args, servers, endless: true },
+    async (client, target) => {
+      const old = await readOldTree(client)
+      let heard = await hearServers(target)
+      const there = old.cluster?.options ?? null
+      const isTheirs = heard.statuses.some(({ clusterId }) => clusterId === there?.clusterId)
+      if (there !== null && !isTheirs && old.chains.length > 0 && !args.overwrite)
+        throw new Error(
+          `the coordinators serve another cluster (${there.clusterId}), which has chains: nothing was changed. Name others with --coordinator; or add --overwrite, if nothing of that cluster is needed`,
+        )
+      if (!isTheirs) heard = await hearUnled(target)
+      const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
+      const kept = there === null || !isTheirs ? null : { options: there, configurations }
+      const newest = newestOf(heard, kept, args.force)
+      return { recovered: newest, written: await writeTree(client, old, newest) }
+    },
+  )
   if (args.json) return sayJson({ ...recovered, written: written.map(({ chain }) => chain) })
   const rows = recovered.configurations.map((config) => [
     config.chain,
@@ -109,7 +112,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
     dataPath,
     revise: async (tree) => {
       restoreRights()
-      await reviseTree(tree, { ...args, servers })
+      await reviseTree(tree, targetOf({ ...args, servers }), args.force)
       restoreRights = actAsOwnerOf(dataPath)
     },
   }).finally(() => restoreRights())

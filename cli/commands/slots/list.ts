@@ -2,10 +2,12 @@ import { commonRanges, rangesText, type SlotRange, slotsIn, sumOver } from '../.
 import { noteLines } from '../../cluster-status.ts'
 import { readClusterTree } from '../../cluster-tree.ts'
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
+import { ensembleOptions, withSession } from '../../ensemble.ts'
 import { note, say, sayJson, table } from '../../output.ts'
 import { sizesOfChain } from '../../slot-usage.ts'
 import { jsonOption } from '../../store.ts'
+import { locate } from '../../target/locate.ts'
+import { targetOf } from '../../target/target.ts'
 
 export const listCommand = command({
   command: 'list',
@@ -15,10 +17,11 @@ export const listCommand = command({
   examples: { '$0 slots list': 'before slots are moved' },
   epilogue: 'One member of each chain reads all of its data for this. It is asked at its http port.',
   handler: async (args) => {
-    const tree = await withEnsemble(args, readClusterTree)
+    const target = await locate(targetOf(args))
+    const tree = await withSession(target, {}, readClusterTree)
     const chains = []
     for (const { chain, config } of tree.chains) {
-      const sizes = await sizesOfChain(args, tree, chain).catch(({ message }: Error) => note(message))
+      const sizes = await sizesOfChain(target, tree, chain).catch(({ message }: Error) => note(message))
       const sizeOf = (slots: readonly SlotRange[]) => ({
         slots,
         keys: sizes ? sumOver(slots, sizes.keys) : null,

@@ -2,6 +2,7 @@
  * A whole cluster with a secret and mutual TLS, in this process: every port uses TLS, and no output contains
  * a secret.
  */
+
 import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,6 +12,7 @@ import { Redis } from 'ioredis'
 import { pino } from 'pino'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { lookAtAll } from '../../../cli/health/look.ts'
+import { targetOf } from '../../../cli/target/target.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { asKey } from '../../../protocol/ids.ts'
@@ -136,17 +138,15 @@ test('who has no secret may not change the ensemble, although at the same machin
 
 test('catenary health sees every process, and how long its certificate lasts', async () => {
   const args = {
-    coordinator: `${HOST}:${ports.client}`,
+    servers: `${HOST}:${ports.native}`,
+    cluster: 'test',
     timeout: '20s',
     'secret-file': join(authority.directory, 'secret'),
     'tls-ca': authority.cert,
     'tls-cert': member.cert,
     'tls-key': member.key,
   }
-  const servers = [`${HOST}:${ports.native}`]
-  const client = await connect({ servers, cluster: 'test', user: 'ann', password: PASSWORD, tls })
-  const { certificates, coordinators } = await lookAtAll(args, await client.status())
-  await client.close()
+  const { certificates, coordinators } = await lookAtAll(targetOf(args))
   expect(coordinators).toMatchObject([{ serves: true, version: packageVersion() }])
   expect([...certificates.keys()]).toEqual([`coordinator ${HOST}:${ports.client}`, 'n1'])
   for (const days of certificates.values()) expect(days).toBeGreaterThanOrEqual(0)

@@ -1,0 +1,79 @@
+import { existsSync, rmSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { formatStoreUrl, type UrlTls } from '../../client/url.ts'
+import { command } from '../command.ts'
+import { required } from '../option-kinds.ts'
+import { note, say } from '../output.ts'
+import { askPassword, passwordFileOption } from '../password.ts'
+import { secretOption } from '../secret-option.ts'
+import { locateByServer } from '../target/locate.ts'
+import { targetOptions } from '../target/options.ts'
+import { profilePath, writeProfile } from '../target/profile.ts'
+import { type Settings, settingsOfUrl } from '../target/settings.ts'
+import { targetOf } from '../target/target.ts'
+import { clientTlsOptions } from '../tls-options.ts'
+
+export const loginCommand = command({
+  command: 'login <address>',
+  describe: 'Check the address and the login of a store, and save them for all later commands',
+  positionals: {
+    address: required('URL of any data server: catenary://[user[:password]@]host[:port]'),
+  },
+  options: {
+    user: targetOptions.user,
+    ...passwordFileOption,
+    ...secretOption,
+    ...clientTlsOptions,
+    timeout: targetOptions.timeout,
+  },
+  examples: {
+    '$0 login catenary://admin@10.0.0.1': 'asks for the password',
+    '$0 login catenary://10.0.0.1 --secret-file cluster.secret': 'remembers the path of the secret',
+    "$0 login 'catenarys://ann@db1?ca=ca.pem'": 'with TLS',
+  },
+  epilogue: [
+    'The profile is the file catenary/profile.json in $XDG_CONFIG_HOME or ~/.config. It holds the password, and only you can read it.',
+    'It also remembers the other processes, so commands work while this server is down. --url and CATENARY_URL come first.',
+  ].join(' '),
+  handler: async (args) => {
+    const settings = await withPassword(settingsOfUrl(args, args.address))
+    const { silence, clusterId, servers, coordinators, ticket } = await locateByServer(
+      targetOf(args, settings),
+    )
+    if (silence !== null || clusterId === undefined) throw new Error(`${silence}. Nothing was saved`)
+    const { tls, secretFile, user } = settings
+    writeProfile({
+      url: formatStoreUrl({ ...settings, clusterId, ...(tls && { tls: withAbsolutePaths(tls) }) }),
+      secretFile: secretFile && resolve(secretFile),
+      servers,
+      coordinators,
+      ticket,
+    })
+    const who = user === undefined ? '' : ` as ${user}`
+    say(`Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${profilePath()}.`)
+    for (const name of ['CATENARY_URL', 'CATENARY_SERVERS', 'CATENARY_COORDINATOR'])
+      if (process.env[name]) note(`catenary: ${name} is set, and comes first: unset it to use the profile`)
+  },
+})
+
+const withPassword = async (settings: Settings): Promise<Settings> =>
+  settings.user === undefined || settings.password !== undefined
+    ? settings
+    : { ...settings, password: await askPassword(settings.user) }
+
+const withAbsolutePaths = ({ servername, ...paths }: UrlTls): UrlTls => ({
+  ...Object.fromEntries(Object.entries(paths).map(([name, path]) => [name, resolve(path)])),
+  ...(servername !== undefined && { servername }),
+})
+
+export const logoutCommand = command({
+  command: 'logout',
+  describe: 'Delete the profile that `catenary login` has saved',
+  examples: { '$0 logout': 'commands use the store of `catenary dev` again' },
+  handler: () => {
+    const path = profilePath()
+    if (!existsSync(path)) return say(`There is no profile at ${path}.`)
+    rmSync(path)
+    say(`Deleted ${path}.`)
+  },
+})

@@ -1,0 +1,87 @@
+/** Finds the other processes of a cluster by asking one of its data servers. */
+import type { Ticket } from '../../protocol/ticket.ts'
+import { basicAuthorization, memberAuthorization } from '../../transport/basic-authorization.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
+import { type Asked, addressesIn, askServers } from './ask-servers.ts'
+import { refreshProfile } from './profile.ts'
+import { NOBODY_ADVICE, RefusedError, serversText, type Target } from './target.ts'
+
+/** A target, with what is known about its other processes. */
+export interface Located extends Target {
+  /** The user's login for the coordinators and the http listeners. Null if there is no user. */
+  readonly ticket: Ticket | null
+  /** Why no data server has answered, with advice. Null if one has answered, or none was needed. */
+  readonly silence: string | null
+}
+
+/** The time for which a silent data server is awaited, if the coordinators may be found without it. */
+const PATIENCE_MS = 3000
+
+/**
+ * Completes a target with its coordinators and its user's ticket. If no data server answers, the result has
+ * what the profile remembers, and may have no coordinators.
+ *
+ * @throws {RefusedError} a data server does not accept the login.
+ */
+export async function locate(target: Target): Promise<Located> {
+  const needsServer = target.coordinators.length === 0 || needsTicket(target)
+  if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
+  return locateByServer(target)
+}
+
+/** Locates a target like `locate`, but always asks a data server. */
+export async function locateByServer(target: Target): Promise<Located> {
+  const { profile, user } = target
+  const known = target.coordinators.length > 0 ? target.coordinators : target.likelyCoordinators
+  const timeoutMs = known.length > 0 ? Math.min(target.timeoutMs, PATIENCE_MS) : target.timeoutMs
+  const asked = await askServers(
+    { ...target, timeoutMs },
+    {
+      wantsTicket: needsTicket(target),
+      isEnough: (all) =>
+        all.some(({ state }) => state === 'answered') ||
+        (known.length > 0 && all.every(({ state }) => state !== 'waiting')),
+    },
+  )
+  const { status, map, ticket = null } = asked.find(({ state }) => state === 'answered') ?? {}
+  if (!status || !map) {
+    const refusal = asked.find(({ state }) => state === 'refused')
+    if (refusal !== undefined) throw new RefusedError(target, refusal.error)
+    const saved = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
+    return { ...target, coordinators: known, ticket: saved ?? null, silence: silenceText(target, asked) }
+  }
+  const servers = addressesIn(map, target.transport === 'tcp').sort()
+  const told = status.coordinators ?? known
+  // A server without coordinators may have just started, and know few other servers.
+  if (profile !== null && status.hearsCoordinators) {
+    const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
+    refreshProfile({ ...profile, servers, coordinators: told, ticket: own })
+  }
+  return {
+    ...target,
+    servers: [...new Set([...target.servers, ...servers])],
+    coordinators: target.coordinators.length > 0 ? target.coordinators : told,
+    // Coordinators that an option names may serve another cluster on purpose, during a repair.
+    ...(target.coordinators.length === 0 && { clusterId: status.clusterId }),
+    ticket,
+    silence: null,
+  }
+}
+
+const needsTicket = ({ user, secret }: Target): boolean => user !== null && secret === null
+
+/** Says that no data server has answered, and what to do. */
+export const silenceText = (target: Target, asked: readonly Pick<Asked, 'error'>[]): string =>
+  `none of the servers ${serversText(target)} has answered as a member of the cluster "${target.cluster}". ` +
+  `${asked[0] === undefined ? '' : `The last try: ${asked[0].error}. `}Are they running? ${NOBODY_ADVICE}`
+
+/** The login and the TLS options for the http listeners. A user's password is never among them. */
+export interface HttpAccess {
+  readonly authorization: string | null
+  readonly tls: TlsOptions | null
+}
+
+export const httpAccessOf = ({ secret, ticket, tls }: Located): HttpAccess => ({
+  authorization: secret !== null ? memberAuthorization(secret) : ticket && basicAuthorization(ticket),
+  tls,
+})

@@ -1,0 +1,42 @@
+/** The options with which a command names its cluster and logs in. `settings.ts` combines them. */
+import { DEFAULT_URL } from '../../client/url.ts'
+import { CONNECTING, inGroup } from '../option-groups.ts'
+import { text, textOr } from '../option-kinds.ts'
+import { clusterOption, transportOption } from '../options.ts'
+import { type SecretArguments, secretOption } from '../secret-option.ts'
+import { clientTlsOptions, type TlsArguments } from '../tls-options.ts'
+
+export const targetOptions = inGroup(CONNECTING, {
+  url: {
+    ...text('Address of the store: catenary://[user:password@]host[:port]. One server is enough'),
+    defaultDescription: `CATENARY_URL, else that of \`catenary login\`, else ${DEFAULT_URL}`,
+  },
+  servers: text('Instead of a URL: some data servers, comma-separated. Over nats: ids; default n1,n2,n3'),
+  ...transportOption,
+  ...clusterOption,
+  'cluster-id': text('Only use the cluster with this id; `catenary status --json` shows it'),
+  ...secretOption,
+  user: text('User name, if the cluster has users and the URL names none'),
+  'password-file': text('File with the password of the user'),
+  ...clientTlsOptions,
+  timeout: textOr('10s', 'Time limit, for example 500ms or 30s'),
+})
+
+export const namedCoordinatorsOption = inGroup(CONNECTING, {
+  coordinator: {
+    ...text('Client addresses of coordinators or of any ZooKeeper, comma-separated'),
+    defaultDescription: 'those that a data server names',
+  },
+})
+
+export interface TargetArguments extends SecretArguments, TlsArguments {
+  readonly url?: string | undefined
+  readonly servers?: string | undefined
+  readonly coordinator?: string | undefined
+  readonly transport?: string | undefined
+  readonly cluster?: string | undefined
+  readonly 'cluster-id'?: string | undefined
+  readonly user?: string | undefined
+  readonly 'password-file'?: string | undefined
+  readonly timeout: string
+}

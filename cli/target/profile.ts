@@ -1,0 +1,70 @@
+/**
+ * The file in which `catenary login` saves a cluster. It may hold a password, so only its owner can read it.
+ */
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { dirname, isAbsolute, join } from 'node:path'
+import * as v from 'valibot'
+import { type Parsed, parseJson } from '../../protocol/json.ts'
+import { ticketSchema } from '../../protocol/ticket.ts'
+
+export type Profile = Parsed<typeof profileSchema>
+const profileSchema = v.object({
+  /** The URL with the password, the cluster's id, and absolute paths. */
+  url: v.string(),
+  secretFile: v.nullable(v.string()),
+  // The rest is what a data server said last. It keeps commands working while the servers of the URL are
+  // down.
+  servers: v.array(v.string()),
+  coordinators: v.array(v.string()),
+  ticket: v.nullable(ticketSchema),
+})
+
+/** Returns the path of the profile, by the XDG Base Directory Specification. */
+export function profilePath(): string {
+  const named = process.env['XDG_CONFIG_HOME'] ?? ''
+  return join(isAbsolute(named) ? named : join(homedir(), '.config'), 'catenary', 'profile.json')
+}
+
+/** @returns null if there is no profile. @throws if it cannot be read: its cluster must not be mistaken. */
+export function readProfile(): Profile | null {
+  const path = profilePath()
+  let json: string
+  try {
+    json = readFileSync(path, 'utf8')
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    if (code === 'ENOENT' || code === 'ENOTDIR') return null
+    throw new Error(`the profile cannot be read: ${message}. --url names a store without it`)
+  }
+  const profile = parseJson(profileSchema, json)
+  if (profile !== null) return profile
+  throw new Error(
+    `${path} is not a profile: \`catenary login\` replaces it, and \`catenary logout\` deletes it`,
+  )
+}
+
+/**
+ * Replaces the profile atomically. Several commands may do that at once, so each has its own temporary file.
+ */
+export function writeProfile(profile: Profile): void {
+  const path = profilePath()
+  const temporary = `${path}.${process.pid}`
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
+  try {
+    writeFileSync(temporary, `${JSON.stringify(profile, null, 2)}\n`, { mode: 0o600, flush: true })
+    renameSync(temporary, path)
+  } finally {
+    rmSync(temporary, { force: true })
+  }
+}
+
+/** Saves what a command has learnt, unless somebody has logged in or out since the command began. */
+export function refreshProfile(fresh: Profile): void {
+  try {
+    const saved = readProfile()
+    if (saved?.url === fresh.url && JSON.stringify(saved) !== JSON.stringify(fresh)) writeProfile(fresh)
+  } catch {
+    // A command also works with a profile that it may not write. It only remembers less.
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Decides which cluster a command uses, and as whom. Flags win over the environment, that wins over
+ * `--config`, that over the profile, and that over the default.
+ *
+ * A URL and its login belong together. If a stronger source names another address, the whole URL is ignored,
+ * so that its login never goes to that address.
+ */
+
+import { readFileSync } from 'node:fs'
+import { DEFAULT_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
+import { readOptionFile, UsageError } from '../arguments.ts'
+import { clusterOption, splitList } from '../options.ts'
+import { checkPair } from '../tls-options.ts'
+import { writtenOptions } from '../unused-options.ts'
+import type { TargetArguments } from './options.ts'
+import { type Profile, profilePath, readProfile } from './profile.ts'
+
+/** The result: the parts of a URL, and what a URL cannot express. Files are still named by their paths. */
+export interface Settings extends StoreUrl {
+  /** Where the address comes from, for messages: `--url`, `CATENARY_URL`, `the profile ...`. */
+  readonly origin: string
+  readonly cluster: string
+  readonly transport: string
+  /** The coordinators that an option names. Empty if they have to be found. */
+  readonly coordinators: readonly string[]
+  /** The coordinators to try if no data server answers. */
+  readonly likelyCoordinators: readonly string[]
+  readonly secretFile: string | null
+  /** The profile, if the address comes from it. */
+  readonly profile: Profile | null
+}
+
+const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
+
+type Name = Exclude<keyof TargetArguments, 'timeout'>
+
+const DEFAULTS: Partial<Record<Name, string>> = { cluster: clusterOption.cluster.default, transport: 'tcp' }
+const DEFAULT_IDS = ['n1', 'n2', 'n3']
+const DEFAULT_COORDINATORS = ['127.0.0.1:2181']
+
+/** @throws {UsageError} if the options contradict each other. */
+export function settingsOf(args: TargetArguments): Settings {
+  const overNats = (args.transport ?? 'tcp') !== 'tcp'
+  const names: Name[] = ['url', 'servers', ...(overNats ? ['transport' as const] : []), 'coordinator']
+  const rank = Math.max(...names.map((name) => rankOf(args, name)))
+  const [first, second] = names.filter((name) => rankOf(args, name) === rank)
+  if (rank === RANKS.default || first === undefined) return unnamedSettings(args)
+  const origin = originOf(args, first)
+  const coordinators = splitList(args.coordinator ?? [])
+  if (first === 'url') {
+    if (second !== undefined && second !== 'coordinator')
+      throw new UsageError(`${origin} and ${originOf(args, second)} both name a store: give one of them`)
+    const settings = combined(args, parseStoreUrl(args.url ?? '', origin), { origin, rank })
+    return second === undefined ? settings : { ...settings, coordinators }
+  }
+  const usesIds = overNats && args.servers === undefined && coordinators.length === 0
+  return {
+    ...combined(args, { servers: usesIds ? DEFAULT_IDS : splitList(args.servers ?? []) }, { origin, rank }),
+    transport: args.transport ?? 'tcp',
+    coordinators,
+    likelyCoordinators: usesIds ? DEFAULT_COORDINATORS : [],
+  }
+}
+
+/** Returns the settings for a URL that is an argument of the command. */
+export const settingsOfUrl = (args: TargetArguments, url: string): Settings =>
+  combined(args, parseStoreUrl(url, 'the URL'), { origin: 'the command line', rank: RANKS.flag })
+
+function unnamedSettings(args: TargetArguments): Settings {
+  const profile = readProfile()
+  if (profile === null) {
+    const source = { origin: 'the default', rank: RANKS.default }
+    return { ...combined(args, parseStoreUrl(DEFAULT_URL), source), likelyCoordinators: DEFAULT_COORDINATORS }
+  }
+  const origin = `the profile ${profilePath()}`
+  const settings = combined(args, parseStoreUrl(profile.url, origin), { origin, rank: RANKS.profile })
+  return {
+    ...settings,
+    servers: [...new Set([...settings.servers, ...profile.servers])],
+    likelyCoordinators: profile.coordinators,
+    secretFile: settings.secretFile ?? (args.user === undefined ? profile.secretFile : null),
+    profile,
+  }
+}
+
+interface Source {
+  readonly origin: string
+  readonly rank: number
+}
+
+/** Completes a URL with the other options. Where both say something, the stronger source wins. */
+function combined(args: TargetArguments, url: StoreUrl, source: Source): Settings {
+  const choose = (name: Name, inUrl: string | undefined) => {
+    const rank = rankOf(args, name)
+    if (inUrl === undefined || rank > source.rank) return args[name]
+    if (rank === source.rank && args[name] !== inUrl) throw contradiction(args, name, source)
+    return inUrl
+  }
+  const clusterId = choose('cluster-id', url.clusterId)
+  const files = Object.entries({
+    ca: choose('tls-ca', url.tls?.ca),
+    cert: choose('tls-cert', url.tls?.cert),
+    key: choose('tls-key', url.tls?.key),
+  }).filter(([, path]) => path !== undefined)
+  if (url.tls === undefined && files.length > 0 && args['tls-ca'] === undefined) {
+    checkPair(args)
+    throw new UsageError('--tls-cert and --tls-key need --tls-ca, which is what turns TLS on')
+  }
+  return {
+    origin: source.origin,
+    servers: url.servers,
+    cluster: choose('cluster', url.cluster) ?? clusterOption.cluster.default,
+    ...(clusterId !== undefined && { clusterId }),
+    ...((url.tls !== undefined || files.length > 0) && { tls: { ...url.tls, ...Object.fromEntries(files) } }),
+    ...loginOf(args, url, source, choose('user', url.user)),
+    transport: 'tcp',
+    coordinators: [],
+    likelyCoordinators: [],
+    profile: null,
+  }
+}
+
+/** Chooses between the URL's login, `--user` and `--secret-file`. */
+function loginOf(
+  args: TargetArguments,
+  url: StoreUrl,
+  source: Source,
+  user: string | undefined,
+): Pick<Settings, 'user' | 'password' | 'secretFile'> {
+  const { 'password-file': file, 'secret-file': secretFile = null } = args
+  if (user === undefined && file !== undefined)
+    throw new UsageError('--user and --password-file belong together: give both, or neither')
+  const isFromUrl = url.user !== undefined && rankOf(args, 'user') <= source.rank
+  if (user === undefined || (isFromUrl && rankOf(args, 'secret-file') > source.rank)) return { secretFile }
+  const inUrl = user === url.user ? url.password : undefined
+  if (inUrl !== undefined && rankOf(args, 'password-file') === source.rank)
+    throw contradiction(args, 'password-file', source)
+  const usesFile = file !== undefined && (inUrl === undefined || rankOf(args, 'password-file') > source.rank)
+  const password = usesFile ? readPassword(file) : inUrl
+  return {
+    user,
+    ...(password !== undefined && { password }),
+    secretFile: isFromUrl && rankOf(args, 'secret-file') < source.rank ? null : secretFile,
+  }
+}
+
+const STDIN = 0
+const readPassword = (file: string) =>
+  (file === '-' ? readFileSync(STDIN, 'utf8') : readOptionFile('--password-file', file)).replace(/\r?\n$/, '')
+
+const contradiction = (args: TargetArguments, name: Name, { origin }: Source) =>
+  new UsageError(`${originOf(args, name)} contradicts the URL from ${origin}: give one of them`)
+
+/** Returns the strength of an option's source. yargs has merged flags, environment and `--config` already. */
+function rankOf(args: TargetArguments, name: Name): number {
+  const value = args[name]
+  if (value === undefined) return RANKS.default
+  if (writtenOptions().includes(name)) return RANKS.flag
+  if (process.env[variableOf(name)] !== undefined) return value === '' ? RANKS.default : RANKS.environment
+  return value === DEFAULTS[name] ? RANKS.default : RANKS.file
+}
+
+const variableOf = (name: Name) => `CATENARY_${name.toUpperCase().replaceAll('-', '_')}`
+
+const originOf = (args: TargetArguments, name: Name) =>
+  rankOf(args, name) === RANKS.environment ? variableOf(name) : `--${name}`
