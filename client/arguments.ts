@@ -12,7 +12,12 @@ import { type Kind, mismatchOf } from './fields.ts'
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
 
-/** How fresh a read must be (CRAQ §2.4). */
+/**
+ * How fresh a read must be (CRAQ §2.4).
+ * - `strong`: linearizable. The read sees every write that was acknowledged before it began.
+ * - `eventual`: the newest version that the replica knows, committed or not.
+ * - `{ maxAgeMs }`, `{ maxVersions }`: bound how far that version may be from the committed one.
+ */
 export type ConsistencyOption =
   | 'strong'
   | 'eventual'
@@ -34,7 +39,9 @@ export type Moment = { readonly inMs: number } | { readonly at: Date | number }
 
 /** The condition of a write. Give at most one of these options. Without any, the write is unconditional. */
 export interface ConditionOptions {
+  /** Write only if the key has no value. */
   readonly ifAbsent?: boolean
+  /** Write only if the key has a value. */
   readonly ifPresent?: boolean
   /** Write only if the key still has this version, which a read returned. */
   readonly ifVersion?: number

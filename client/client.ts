@@ -69,7 +69,7 @@ const WATCH_PAUSE_MS = 100
  * - `TIMEOUT`, `CONNECTION_LOST`: no answer. A write may have happened, unless the outcome is definite.
  * - `CLOSED`: `close` was called.
  *
- * The client is an `EventEmitter` with the events of `ClientEvents`.
+ * It emits the events of `ClientEvents`.
  */
 export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: Engine

@@ -20,6 +20,7 @@ import { checkFields } from './option-fields.ts'
 import { DEFAULT_PORT } from './url.ts'
 import { withUrl } from './url-options.ts'
 
+/** The options of `connect`. Times are in milliseconds. */
 export interface ConnectOptions {
   /**
    * Some of the data servers: `host:port` for tcp, server ids for nats. The client finds the other servers
@@ -84,6 +85,7 @@ export interface ConnectOptions {
    * A cluster whose replication protocol has no such caches refuses the option.
    */
   readonly cache?: boolean | Partial<CacheLimits>
+  /** Changes the bounds and waiting times of the client. Few applications need that. */
   readonly limits?: Partial<ClientLimits>
 }
 

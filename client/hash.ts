@@ -76,6 +76,7 @@ export class Hash {
    * await client.hash('user:42').set({ name: 'Ada', born: '1815' })
    */
   set(field: Bytes, value: Bytes, options?: CallOptions): Promise<number>
+  /** Sets many fields in one step. Returns how many of them are new. */
   set(fields: HashFields, options?: CallOptions): Promise<number>
   async set(
     first: Bytes | HashFields,

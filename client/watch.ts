@@ -16,6 +16,7 @@ const toText = (text: string): string => Buffer.from(text, 'latin1').toString('u
 
 /** One write of one key, or of one field of a hash, as a watch delivers it. */
 export class Change {
+  /** The name of the chain that stores the key. */
   readonly chain: string
   /**
    * The number of the write's log entry in its chain. All writes of a transaction share it. It is also
@@ -124,6 +125,11 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
     return this.#feed.positions
   }
 
+  /**
+   * Waits for the next change. A `for await` loop calls it.
+   *
+   * @throws {StoreError} as `client.watch` describes.
+   */
   async next(): Promise<IteratorResult<Change, void>> {
     const item = await this.#feed.next()
     return item === null ? { value: undefined, done: true } : { value: new Change(item), done: false }
@@ -153,6 +159,7 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
     this.#feed.close()
   }
 
+  /** Ends the watch. A `for await` loop calls it when it is left. */
   async return(): Promise<IteratorResult<Change, void>> {
     this.close()
     return { value: undefined, done: true }

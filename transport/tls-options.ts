@@ -8,6 +8,7 @@ export interface TlsOptions {
   readonly ca?: string | Uint8Array
   /** Our own certificate, for servers that ask for one. It needs `key`. */
   readonly cert?: string | Uint8Array
+  /** The private key of `cert`. */
   readonly key?: string | Uint8Array
   /** The name that the server's certificate must have. Default: the host that is dialled. */
   readonly servername?: string

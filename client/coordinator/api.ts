@@ -41,6 +41,7 @@ export interface Identification {
  */
 export type CoordinatorState = 'connecting' | 'connected' | 'disconnected' | 'expired' | 'closed'
 
+/** Tells what has happened to a watched znode. It carries no data: read the znode again. */
 export interface WatchEvent {
   readonly type: 'created' | 'deleted' | 'data-changed' | 'children-changed'
   readonly path: string
@@ -82,13 +83,16 @@ export interface CreateOptions {
   readonly acl?: readonly Acl[]
 }
 
+/** The content of a znode. A string stands for its UTF-8 bytes, and null for no data. */
 export type ZnodeData = Uint8Array | string | null
 
+/** A znode's content and metadata. */
 export interface Znode {
   readonly data: Uint8Array
   readonly stat: Stat
 }
 
+/** A znode's access control list and metadata. */
 export interface ZnodeAcl {
   readonly acl: readonly Acl[]
   readonly stat: Stat
@@ -100,6 +104,7 @@ export interface Identity {
   readonly user: string
 }
 
+/** One step of a `multi` transaction. A `check` only requires that a znode has a version. */
 export type MultiStep =
   | ({ readonly type: 'create'; readonly path: string; readonly data: ZnodeData } & CreateOptions)
   | { readonly type: 'delete'; readonly path: string; readonly version?: number }
@@ -112,6 +117,7 @@ export type MultiStep =
  */
 export type MultiStepResult = { readonly path: string } | { readonly stat: Stat } | null
 
+/** A change of the members of an ensemble. `reconfig` describes the fields. */
 export interface Reconfiguration {
   readonly joining?: string
   readonly leaving?: string
@@ -268,9 +274,12 @@ export interface CoordinatorClient {
    * const stop = await zk.addWatch('/app', ({ type, path }) => console.log(type, path), { recursive: true })
    */
   addWatch(path: string, deliver: WatchCallback, options?: AddWatchOptions): Promise<Stop>
+  /** Calls `listener` at each change of `state`. Returns a function that removes the listener. */
   onState(listener: (state: CoordinatorState) => void): Stop
 
+  /** The present state of the connection and the session. */
   readonly state: CoordinatorState
+  /** The present session. */
   readonly session: SessionInfo
   /**
    * Timers and a generator of unique ids. Recipes, such as locks and elections, use these instead of Node's

@@ -49,6 +49,7 @@ const COORDINATOR_ERRORS = {
   SERVER_ERROR: { zk: null, outcome: 'indefinite' },
 } as const satisfies Record<string, ErrorRow>
 
+/** The code of a `CoordinatorError`: ZooKeeper's name in capitals, such as `NO_NODE`. See docs/ERRORS.md. */
 export type CoordinatorErrorCode = keyof typeof COORDINATOR_ERRORS
 
 const codes = Object.keys(COORDINATOR_ERRORS) as CoordinatorErrorCode[]
@@ -61,6 +62,7 @@ for (const code of codes) {
 /** An error of the coordinator client. Match on `code`, never on the message. */
 export class CoordinatorError extends Error {
   readonly code: CoordinatorErrorCode
+  /** `definite`: the request changed nothing and never will. `indefinite`: only a read can tell. */
   readonly outcome: 'definite' | 'indefinite'
   /** If a `multi` transaction failed, the index of the operation that caused the failure. */
   readonly index: number | null

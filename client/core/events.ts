@@ -16,6 +16,8 @@ import type { StoreError } from '../../protocol/errors.ts'
 import type { ChainId, Millis, RequestId, ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
 
+export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as const
+
 /**
  * Which replica a read goes to.
  * - `spread`: round-robin. While many requests are in flight, each replica is used for 20 ms.
@@ -27,7 +29,6 @@ import type { Address } from '../../protocol/transport.ts'
  *
  * If the client knows its site, `spread` and `nearest` choose among the replicas in that site.
  */
-export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as const
 export type ReadPolicy = (typeof READ_POLICIES)[number]
 
 /**

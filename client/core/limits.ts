@@ -17,7 +17,9 @@ export interface ClientLimits {
    * at least this long. A value of `tryTimeoutMs` or more turns that off.
    */
   readonly hedgeMinMs: number
+  /** The first pause between two attempts of a request. Later pauses are longer. */
   readonly backoffFirstMs: number
+  /** The longest pause between two attempts. */
   readonly backoffMaxMs: number
   /** A server is avoided for this long after its connection broke or a request to it timed out. */
   readonly suspectMs: number

@@ -3,7 +3,9 @@ import type { ChainId, Key } from '../../protocol/ids.ts'
 
 /** Size limits of the client's read cache. */
 export interface CacheLimits {
+  /** The most keys. Default: 10,000. */
   readonly keysMax: number
+  /** The most bytes. Default: 64 MiB. */
   readonly bytesMax: number
 }
 

@@ -16,7 +16,9 @@ import { isCoordinatorError } from '../coordinator/errors.ts'
 import { checkFields } from '../coordinator/option-fields.ts'
 import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
 
+/** A configuration to publish: the content of each part, by its name. */
 export type Parts = Readonly<Record<string, ZnodeData>>
+/** A configuration that was read: the content of each part, by its name. */
 export type Configuration = ReadonlyMap<string, Uint8Array>
 
 const READY = 'ready'

@@ -33,6 +33,7 @@ export const HOLD: Fields<HoldOptions> = { ...WAIT, keepWhileCutOff: ['boolean']
 
 /** A lock, a leadership or a group membership, held through an ephemeral znode. */
 export class HeldZnode implements AsyncDisposable {
+  /** The path of the ephemeral znode. */
   readonly path: string
   /**
    * The fencing token: a number that is greater than the token of every earlier holder. A holder that was
@@ -57,6 +58,7 @@ export class HeldZnode implements AsyncDisposable {
   /**
    * @throws {CoordinatorError} `NO_NODE` if the znode was already deleted, by an operator or with the
    * session.
+   * @internal
    */
   static async of(client: CoordinatorClient, path: string, options: HoldOptions = {}): Promise<HeldZnode> {
     const { signal, keepWhileCutOff = false } = options
@@ -81,6 +83,7 @@ export class HeldZnode implements AsyncDisposable {
     return this.#lost.signal
   }
 
+  /** Aborts `signal`. @internal */
   lose(reason: CoordinatorError): void {
     if (this.#released || this.#lost.signal.aborted) return
     this.#stop()

@@ -16,6 +16,7 @@ import { inOrder } from './held-znode.ts'
 import { deleteOwn, findByData, sequentialZnode, withOwnZnode } from './own-znode.ts'
 import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
 
+/** An item that `dequeue` has claimed for this client. */
 export interface QueueItem {
   readonly data: Uint8Array
   /** The item's position in the queue's order. Later items have greater tokens. */

@@ -13,6 +13,10 @@ export const ACL = record('Acl', [
   ['id', ID],
 ])
 export type Id = RecordOf<typeof ID>
+/**
+ * An entry of an access control list: `{ perms, id: { scheme, id } }`. `perms` is the sum of 1 (read), 2
+ * (write), 4 (create), 8 (delete) and 16 (admin).
+ */
 export type Acl = RecordOf<typeof ACL>
 
 export const STAT = record('Stat', [
@@ -28,6 +32,14 @@ export const STAT = record('Stat', [
   ['numChildren', 'int'],
   ['pzxid', 'long'],
 ])
+/**
+ * The metadata of a znode, with ZooKeeper's names.
+ * - `version`, `cversion`, `aversion`: count the changes of its data, its children and its ACL.
+ * - `czxid`, `mzxid`, `pzxid`: the zxids of its creation, and of the last changes of its data and children.
+ * - `ctime`, `mtime`: when it was created and last written, in milliseconds since 1970.
+ * - `ephemeralOwner`: the id of the session that owns it, or 0n.
+ * - `dataLength`, `numChildren`: its size in bytes, and the number of its children.
+ */
 export type Stat = RecordOf<typeof STAT>
 
 /** The first packet of a connection, which has no header. `readOnly` is null if the client sent none. */

@@ -1,4 +1,4 @@
-/** Checks that the links in the documents are not broken, and that the generated page is up to date. */
+/** Checks that the links in the documents are not broken, and that the generated pages are up to date. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -36,9 +36,12 @@ test('every page in docs/ can be reached from its index', () => {
   expect(all.filter((name) => name.endsWith('.md') && !reached.has(join('docs', name)))).toEqual([])
 })
 
-test('docs/LIMITS.md is current; `npm run docs:limits` writes it', () => {
-  const page = execFileSync(process.execPath, [join(ROOT, 'scripts/limits-page.mjs')], { encoding: 'utf8' })
-  expect(read('docs/LIMITS.md')).toBe(page)
+test.each([
+  ['docs/LIMITS.md', 'limits'],
+  ['docs/CLIENT-API.md', 'client'],
+])('%s is current; `npm run docs:%s` writes it', (path, name) => {
+  const script = join(ROOT, `scripts/${name}-page.mjs`)
+  expect(read(path)).toBe(execFileSync(process.execPath, [script], { encoding: 'utf8' }))
 })
 
 /** The anchors that GitHub gives to headings. */

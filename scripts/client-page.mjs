@@ -1,0 +1,149 @@
+// Prints docs/CLIENT-API.md, the reference of everything that the package exports. It reads the declarations
+// in dist/, which have the docstrings and no internal members. Usage: npm run docs:client
+
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { parseSync } from 'rolldown/utils'
+
+const ROOT = join(import.meta.dirname, '..')
+const INTRODUCTION = `# Client reference
+
+This page is generated from the docstrings by \`npm run docs:client\`. For a first look, read
+[the client's README](../client/README.md). See also [events and tracing](CLIENT-EVENTS.md),
+[the error codes](ERRORS.md) and [the recipes](RECIPES.md).
+
+The package \`catenary-client\` has the same entries as \`catenary\`, except \`testing\`.`
+
+/** Within an entry, functions come first, then constants and whatever has methods, and then plain types. */
+const RANKS = { TSDeclareFunction: 0, ClassDeclaration: 1, VariableDeclaration: 1 }
+const rankOf = (item) => RANKS[item.node.type] ?? (methodsOf(item).length > 0 ? 1 : 2)
+const inOrder = (a, b) => rankOf(a) - rankOf(b) || methodsOf(b).length - methodsOf(a).length
+
+const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+const entries = Object.entries(exports)
+  .filter(([, entry]) => entry.import !== undefined)
+  .map(([path, entry]) => ({
+    name: `catenary${path.slice(1)}`,
+    items: exportsOf(join(ROOT, entry.import.default)).sort(inOrder),
+  }))
+const names = new Set(entries.flatMap(({ items }) => items.map(({ name }) => name)))
+
+const contents = entries.map(({ name, items }) => {
+  const main = items.filter((item) => rankOf(item) < 2)
+  return `- [\`${name}\`](#${anchorOf(name)}): ${[...new Set(main.map((item) => linkTo(item.name)))].join(', ')}`
+})
+const sections = entries.flatMap(({ name, items }) => [
+  `## ${name}`,
+  ...[...new Set(items.map((item) => item.name))].flatMap((name) => [
+    `### ${name}`,
+    ...items.filter((item) => item.name === name).flatMap(describe),
+  ]),
+])
+console.log([INTRODUCTION, contents.join('\n'), ...sections].filter((block) => block !== '').join('\n\n'))
+
+/** Returns the declarations that a module exports, also those of other modules. Each overload is one. */
+function exportsOf(module) {
+  const path = module.replace(/\.[jt]s$/, '.d.ts')
+  const source = readFileSync(path, 'utf8')
+  const { program, comments } = parseSync(path, source)
+  const file = {
+    textOf: (node) => source.slice(node.start, node.end),
+    docOf: (node) =>
+      comments.find(({ end }) => end <= node.start && source.slice(end, node.start).trim() === '')?.value ??
+      '',
+  }
+  return program.body.flatMap((statement) => {
+    if (statement.type !== 'ExportNamedDeclaration') return []
+    const { declaration: node, source: from, specifiers } = statement
+    if (node !== null)
+      return [{ name: (node.declarations?.[0] ?? node).id.name, node, doc: file.docOf(statement), file }]
+    if (from === null) return []
+    const theirs = exportsOf(join(dirname(path), from.value))
+    return specifiers.flatMap(({ local }) => theirs.filter(({ name }) => name === local.name))
+  })
+}
+
+function membersOf({ node }) {
+  const hasMembers = node.type === 'ClassDeclaration' || node.type === 'TSInterfaceDeclaration'
+  return hasMembers ? node.body.body.filter((member) => member.key?.type !== 'PrivateIdentifier') : []
+}
+
+function methodsOf(item) {
+  return membersOf(item).filter((member) => member.kind === 'method')
+}
+
+/** Returns the Markdown blocks of one declaration. */
+function describe(item) {
+  const { name, node, doc, file } = item
+  if (node.type !== 'ClassDeclaration' && node.type !== 'TSInterfaceDeclaration') {
+    const isTable = node.declarations?.[0].id.typeAnnotation?.typeAnnotation.type === 'TSTypeLiteral'
+    return isTable ? prose(doc) : signed(file.textOf(node), doc, name)
+  }
+  const parents = node.superClass ? [node.superClass] : (node.extends ?? [])
+  const fields = membersOf(item).filter(({ kind }) => kind !== 'method' && kind !== 'constructor')
+  const titleOf = (method) =>
+    method.computed ? `${name}[${file.textOf(method.key)}]` : `${name}.${method.key.name}`
+  const methods = new Set(
+    methodsOf(item).map((method) => `[\`${file.textOf(method.key)}\`](#${anchorOf(titleOf(method))})`),
+  )
+  return [
+    ...prose(doc),
+    parents.length === 0
+      ? ''
+      : `It extends ${parents.map((parent) => linkTo(file.textOf(parent))).join(', ')}.`,
+    fields.map((field) => fieldLine(file.textOf(field), file.docOf(field), name)).join('\n'),
+    methods.size > 3 ? `Methods: ${[...methods].join(', ')}.` : '',
+    ...methodsOf(item).flatMap((method, i, all) => [
+      i > 0 && titleOf(all[i - 1]) === titleOf(method) ? '' : `#### ${titleOf(method)}`,
+      ...signed(file.textOf(method), file.docOf(method), name),
+    ]),
+  ]
+}
+
+/** Returns a signature, its docstring, and links to the types that it names. */
+function signed(signature, doc, owner) {
+  const text = signature.replace(/^declare |;$/gm, '').replaceAll('    ', '  ')
+  return [code(text), ...prose(doc), seeAlso(signature, owner)]
+}
+
+/** Returns the item of a list that describes one field. */
+function fieldLine(signature, doc, owner) {
+  const text = signature
+    .replace(/\/\*\*.*?\*\/|readonly (?=\w+\??:)|;$/gs, '')
+    .replace(/^get (\w+)\(\)/, '$1')
+    .replace(/\s+/g, ' ')
+  const said = `${prose(doc).join('\n\n')} ${seeAlso(signature, owner)}`.trim()
+  return `- \`${text}\`${said === '' ? '' : `: ${said.replace(/\n(?=.)/g, '\n  ')}`}`
+}
+
+function seeAlso(signature, owner) {
+  const named = new Set(signature.replace(/\/\*\*.*?\*\//gs, '').match(/\b[A-Z]\w+/g))
+  const types = [...named].filter((name) => names.has(name) && name !== owner && name !== 'Bytes')
+  return types.length === 0 ? '' : `See ${types.map(linkTo).join(', ')}.`
+}
+
+/** Converts a docstring to Markdown blocks. */
+function prose(doc) {
+  const text = doc.replace(/^[ \t]*\* ?/gm, '').trim()
+  return text.split(/(?<!\S)(?=@\w)/).map((part) => {
+    const [, tag, rest] = /^(?:@(\w+))?\s*(.*?)\s*$/s.exec(part)
+    if (tag === undefined) return rest.replace(/docs\/([\w-]+\.md)/g, '[$1]($1)')
+    if (tag === 'example') return code(rest)
+    if (tag === 'param') return rest.replace(/^(\S+) - /, '`$1`: ')
+    if (tag === 'returns') return `**Returns** ${rest}`
+    if (tag === 'throws') return `**Throws** ${rest.replace(/^\{(\w+)\}/, (_, name) => linkTo(name))}`
+    throw new Error(`a docstring has the unknown tag @${tag}: ${text}`)
+  })
+}
+
+function code(text) {
+  return `\`\`\`ts\n${text}\n\`\`\``
+}
+
+function linkTo(name) {
+  return names.has(name) ? `[\`${name}\`](#${anchorOf(name)})` : `\`${name}\``
+}
+
+function anchorOf(heading) {
+  return heading.toLowerCase().replace(/\W/g, '')
+}
