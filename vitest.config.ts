@@ -74,6 +74,7 @@ const LONGER = [
     'bad-input-start',
     'bad-input-znodes',
     'membership',
+    'nodes',
     'runbook',
     'releases',
     'power-cut',

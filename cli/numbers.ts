@@ -14,6 +14,7 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
   replicas: [1, 100],
   'session-timeout': [100, 3_600_000],
   'silence-timeout': [300, 3_600_000],
+  'gather-time': [0, 3_600_000],
   'delegation-time': [0, DELEGATION_MS_MAX],
   'group-commit-ms': [0, 50],
   'store-delay-ms': [100, 600_000],

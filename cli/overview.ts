@@ -6,6 +6,7 @@ const TASKS = [
     task: 'Start a store',
     rows: [
       [['demo'], 'Kill servers under load, and count what was lost'],
+      [['node'], 'Run one machine of a cluster of three or more'],
       [['server', 'coordinator', 'manager'], 'Run one process of a large cluster'],
       [['nats-gateway'], 'Serve the store to plain NATS clients'],
     ],

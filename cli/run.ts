@@ -1,4 +1,4 @@
-import { type Logger, pino } from 'pino'
+import { type DestinationStream, type Logger, pino } from 'pino'
 
 /** A server or another process that a command has started. */
 interface Stoppable {
@@ -8,12 +8,15 @@ interface Stoppable {
 /**
  * Runs a server process until SIGTERM or SIGINT, and then stops it cleanly. A second signal ends it
  * immediately. A bug does too, because it is better to stop than to give wrong answers.
+ *
+ * @param destination - gets the log as JSON lines. Default: standard output.
  */
 export async function runUntilSignal(
   level: string,
   start: (logger: Logger) => Promise<Stoppable>,
+  destination?: DestinationStream,
 ): Promise<void> {
-  const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime })
+  const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination)
   const die = (error: unknown) => {
     logger.fatal({ err: error }, 'stopping: this is a bug')
     process.exit(70)
@@ -24,6 +27,7 @@ export async function runUntilSignal(
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // If the demo or a test has started this process, stop when that parent process exits.
     process.once('disconnect', () => resolve('the parent is gone'))
+    if (process.connected === false) resolve('the parent is gone')
     process.channel?.unref() // the IPC channel must not keep a stopped process alive
   })
   const running = await Promise.race([start(logger), asked])

@@ -6,6 +6,7 @@
  * - The orders and locks of compactions are in compaction-znodes.ts.
  * - A chain's configuration is in protocol/chain-config.ts. Replicas and clients get the same JSON in
  *   messages, and protocol/ may not import this file.
+ * - The roster of nodes is in launcher/node/roster.ts.
  * - A user is in security/user-znode.ts. The simulator and the page run this file, and they have no `Buffer`.
  */
 
@@ -56,6 +57,7 @@ export const PATHS = {
   notes: '/catenary/notes',
   probations: '/catenary/probations',
   users: '/catenary/users',
+  nodes: '/catenary/nodes',
   slotOrders: '/catenary/slots',
   compactionOrders: '/catenary/compact',
   compactionLocks: '/catenary/compacting',

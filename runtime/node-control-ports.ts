@@ -8,9 +8,16 @@ import type { Logger } from './logger.ts'
 /** The credentials, ACL and TLS settings with which a process connects to the coordinators. */
 export type SessionAccess = Pick<CoordinatorOptions, 'auth' | 'acl' | 'tls'>
 
-/** The `ControlPorts` of a real Node.js process. All its sessions are opened with `access`. */
-export const nodeControlPorts = (logger: Logger, access: SessionAccess = {}): ControlPorts => ({
-  openSession: (options) => coordinator({ ...access, ...options }),
+/**
+ * The `ControlPorts` of a real Node.js process. All its sessions are opened with `access`.
+ * @param servers - returns the present addresses of the coordinators, which replace those of each session.
+ */
+export const nodeControlPorts = (
+  logger: Logger,
+  access: SessionAccess = {},
+  servers?: () => readonly string[],
+): ControlPorts => ({
+  openSession: (options) => coordinator({ ...access, ...options, ...(servers && { servers }) }),
   timers: nodeTimers,
   logger,
   onBug: endWithBug,

@@ -5,9 +5,10 @@ import type { SessionPlatform } from './platform.ts'
 export interface CoordinatorOptions {
   /**
    * Addresses: `'host:port,host:port'`, with an optional chroot as in ZooKeeper (`'a:2181,b:2181/app'`), or a
-   * list.
+   * list. A function is called before each attempt to connect, so that a session can follow an ensemble whose
+   * members change. It must always return valid addresses.
    */
-  readonly servers: string | readonly string[]
+  readonly servers: string | readonly string[] | (() => readonly string[])
   /** Requested session timeout. The ensemble may grant another one, see `session`. Default: 6000. */
   readonly sessionTimeoutMs?: number
   /** Prefix of every path, for example `/app`. It must exist. Default: none. */

@@ -22,7 +22,7 @@ export function checkFields(call: string, given: unknown, fields: Fields<Record<
 export const DATA = [...BYTES, 'null'] as const
 
 export const COORDINATOR: Fields<CoordinatorOptions> = {
-  servers: ['string', 'array'],
+  servers: ['string', 'array', 'function'],
   sessionTimeoutMs: ['number'],
   chroot: ['string'],
   renewExpired: ['boolean'],

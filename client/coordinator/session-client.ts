@@ -41,11 +41,13 @@ const encoder = new TextEncoder()
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` cannot be read.
  */
 export function coordinatorOver(options: CoordinatorOptions, platform: SessionPlatform): CoordinatorClient {
-  const { addresses, chroot } = parseServers(options.servers)
+  const { servers } = options
+  const parsed = () => parseServers(typeof servers === 'function' ? servers() : servers)
+  const { chroot } = parsed()
   const prefix = options.chroot === undefined ? chroot : normalizedChroot(options.chroot)
   const session = new CoordinatorSession({
     platform,
-    addresses,
+    addresses: () => parsed().addresses,
     sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,
     renewExpired: options.renewExpired ?? false,
     chroot: prefix,

@@ -49,7 +49,7 @@ export class CoordinatorSession {
   readonly watches: WatchTable
   readonly #auths = new AuthList()
   readonly #platform: SessionPlatform
-  readonly #addresses: readonly Address[]
+  readonly #addresses: () => readonly Address[]
   readonly #askedTimeoutMs: number
   readonly #renewExpired: boolean
   readonly #listeners = new Set<(state: CoordinatorState) => void>()
@@ -74,7 +74,7 @@ export class CoordinatorSession {
 
   constructor(options: {
     readonly platform: SessionPlatform
-    readonly addresses: readonly Address[]
+    readonly addresses: () => readonly Address[]
     readonly sessionTimeoutMs: number
     readonly renewExpired: boolean
     readonly chroot: string
@@ -86,7 +86,7 @@ export class CoordinatorSession {
     this.#timeoutMs = options.sessionTimeoutMs
     this.#renewExpired = options.renewExpired
     // Start with a random address, so that the clients are spread over all coordinators.
-    this.#nextAddress = Math.floor(this.#platform.random() * options.addresses.length)
+    this.#nextAddress = Math.floor(this.#platform.random() * options.addresses().length)
     this.#dial()
   }
 
@@ -204,7 +204,8 @@ export class CoordinatorSession {
   // ---- connections ----
 
   #dial(): void {
-    const address = this.#addresses[this.#nextAddress % this.#addresses.length]
+    const addresses = this.#addresses()
+    const address = addresses[this.#nextAddress % addresses.length]
     this.#nextAddress += 1
     if (!address || this.#state === 'closed') return
     const dialledAtMs = this.#platform.timers.nowMs()
@@ -242,7 +243,7 @@ export class CoordinatorSession {
    * least twice the time that the last connection needed, so that far coordinators cost no such round again.
    */
   get #openTimeoutMs(): number {
-    const count = this.#addresses.length
+    const count = this.#addresses().length
     const rounds = Math.min(10, Math.floor(this.#failures / count))
     const share = Math.max(
       100,
@@ -306,8 +307,9 @@ export class CoordinatorSession {
     if (wasOpen) this.#setState('disconnected')
     this.#failures += 1
     // Try each coordinator once without a pause. If all of them fail, fail the queued requests and back off.
-    const rounds = Math.floor(this.#failures / this.#addresses.length)
-    const roundEnds = this.#failures % this.#addresses.length === 0
+    const count = this.#addresses().length
+    const rounds = Math.floor(this.#failures / count)
+    const roundEnds = this.#failures % count === 0
     if (roundEnds) this.#failWaiting(reason)
     const waitMs = roundEnds ? backoffMs(rounds, this.#platform.random()) : 0
     this.#redial?.cancel()

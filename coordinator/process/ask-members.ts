@@ -6,7 +6,7 @@
 import { coordinator } from '../../client/coordinator/client.ts'
 import { plainHost } from '../../protocol/address.ts'
 import type { SessionAccess } from '../../runtime/node-control-ports.ts'
-import { configOf } from '../znodes/ensemble-rows.ts'
+import { configOf, type EnsembleRow } from '../znodes/ensemble-rows.ts'
 import type { EnsembleMember } from './options.ts'
 
 const PATIENCE_MS = 10_000
@@ -33,17 +33,19 @@ export async function membersOf(
     const { data } = await Promise.race([read(client), late])
     const config = configOf(new TextDecoder().decode(data))
     if (config === null) throw new Error(`--join: ${servers.join(', ')} name no members in /zookeeper/config`)
-    return config.rows.map(({ number, host, peerPort, clientPort }) => ({
-      id: `coordinator-${number}`,
-      host: plainHost(host),
-      peerPort,
-      clientPort,
-    }))
+    return config.rows.map(memberOfRow)
   } finally {
     clearTimeout(timer)
     await client.close()
   }
 }
+
+export const memberOfRow = ({ number, host, peerPort, clientPort }: EnsembleRow): EnsembleMember => ({
+  id: `coordinator-${number}`,
+  host: plainHost(host),
+  peerPort,
+  clientPort,
+})
 
 async function read(client: ReturnType<typeof coordinator>) {
   for (;;) {

@@ -40,6 +40,8 @@ interface CoordinatorProcessOptions {
   readonly join?: readonly string[] | null
   /** Cluster options for this process's manager, or null to run no manager. */
   readonly manager: Omit<ClusterOptions, 'clusterId'> | null
+  /** The longest wait for servers before a new cluster gets its chains. Default: that of the planner. */
+  readonly gatherMs?: number
   /** The secret of the cluster. Default: null, no secret and no authentication. */
   readonly secret?: ClusterSecret | null
   /**
@@ -93,8 +95,16 @@ export async function startCoordinatorProcess(
   const known = member.memberAddresses.map(addressText)
   const named = members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
+  const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
   if (options.manager !== null)
-    manager = startManager({ coordinator: addresses, name: id, options: options.manager, access, logger })
+    manager = startManager({
+      coordinator: addresses,
+      name: id,
+      options: options.manager,
+      limits,
+      access,
+      logger,
+    })
   const session = followUsers(guard, addresses, nodeControlPorts(logger, access))
   const http = await openHttpListener({
     host: options.httpHost,
@@ -160,12 +170,12 @@ function httpAnswers(parts: {
  * @throws if no coordinator answers in time.
  */
 async function knownMembers(
-  { id, members }: CoordinatorProcessOptions,
+  { members }: CoordinatorProcessOptions,
   data: { readonly clusterId: string | null },
   join: readonly string[] | null,
   access: SessionAccess,
 ): Promise<readonly EnsembleMember[]> {
   if (join === null || data.clusterId !== null) return members
   const others = await membersOf(join, access)
-  return [...members, ...others.filter((member) => member.id !== id)]
+  return [...members, ...others.filter((other) => !members.some(({ id }) => id === other.id))]
 }

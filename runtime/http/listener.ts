@@ -45,6 +45,8 @@ interface HttpListenerOptions {
   readonly metrics: () => Promise<MetricsPage>
   /** Handlers of further paths, for GET only. If the cluster requires logins, only admins may read them. */
   readonly routes?: Readonly<Record<string, Route>>
+  /** Handlers of paths for POST. They need no login, and must authenticate their callers themselves. */
+  readonly posts?: Readonly<Record<string, Route>> | undefined
   /** Checks logins (HTTP Basic) for all paths except /healthz and /readyz. Default: no login is needed. */
   readonly logins?: Pick<Logins, 'check'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
@@ -85,6 +87,8 @@ export async function openHttpListener(options: HttpListenerOptions): Promise<Ht
     // Do not use `new URL`: it throws for some paths that a client may send, such as `//`.
     const target = (request.url ?? '/').replace(/^https?:\/\/[^/]*/i, '')
     const path = target.replace(/[?#].*$/s, '')
+    if (request.method === 'POST' && Object.hasOwn(options.posts ?? {}, path))
+      return options.posts?.[path]?.(request, response, new URLSearchParams())
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return void response.writeHead(405).end('only GET\n')
     if (path === '/healthz') return sayWhether(response, options.unhealthy())

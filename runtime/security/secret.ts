@@ -37,10 +37,13 @@ export class ClusterSecret {
   readonly httpPassword: string
   /** Key with which the tickets of users are made and checked. */
   readonly ticketKey: Uint8Array
+  /** Key from which the keys of join tokens are derived. */
+  readonly joinKey: Uint8Array
 
   constructor(secret: Uint8Array) {
     const derived = (label: string) => createHmac('sha256', secret).update(label).digest()
     this.linkKey = derived('link')
+    this.joinKey = derived('join')
     this.unknownUsersKey = derived('strangers')
     this.coordinatorPassword = derived('coordinator').toString('base64url')
     this.httpPassword = derived('http').toString('base64url')

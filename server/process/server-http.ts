@@ -2,7 +2,7 @@
 import type { Logger } from 'pino'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { type HttpListener, openHttpListener } from '../../runtime/http/listener.ts'
+import { type HttpListener, openHttpListener, type Route } from '../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../runtime/latency.ts'
 import type { Guard } from '../../runtime/security/guard.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
@@ -16,6 +16,7 @@ export async function openServerHttp(options: {
   readonly server: DataServer
   readonly cluster: ClusterOptions
   readonly listen: Address
+  readonly posts?: Readonly<Record<string, Route>> | undefined
   readonly guard: Pick<Guard, 'logins' | 'certificates'>
   readonly tls: NodeTls | null
   readonly syncTimes: LatencyHistogram
@@ -38,6 +39,7 @@ export async function openServerHttp(options: {
         certificateSeconds: tls?.secondsLeft ?? null,
       }))
     },
+    posts: options.posts,
     routes: {
       '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),
       ...slotUsageRoutes(server),

@@ -8,6 +8,7 @@ import { endWithBug } from '../../client/node-bug.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asServerId } from '../../protocol/ids.ts'
 import type { Replication } from '../../protocol/replication.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
 import type { TransportEvents } from '../../protocol/transport.ts'
 import { checkNodeName } from '../../protocol/transport.ts'
 import { LocalStore } from '../../redis/local-store.ts'
@@ -20,7 +21,7 @@ import { accessOf } from '../../redis/user-access.ts'
 import { closedLines } from '../../runtime/closed-lines.ts'
 import { clusterOptionsFromJson, notesFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
 import type { ControlPorts } from '../../runtime/control-ports.ts'
-import type { HttpListener } from '../../runtime/http/listener.ts'
+import type { HttpListener, Route } from '../../runtime/http/listener.ts'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 import { nodeControlPorts } from '../../runtime/node-control-ports.ts'
 import { type Guard, guardOf } from '../../runtime/security/guard.ts'
@@ -49,6 +50,8 @@ interface ServerProcessOptions {
   readonly host: string
   readonly port: number
   readonly httpPort: number
+  /** Handlers of POST requests at the http port, by path. They get every caller, also without a login. */
+  readonly posts?: Readonly<Record<string, Route>>
   readonly zone: string
   readonly site?: string | undefined
   /** The timeout of the coordinator session. If null, the server uses the cluster's options. */
@@ -62,6 +65,8 @@ interface ServerProcessOptions {
    */
   readonly storeDelayMs?: number
   readonly coordinators: readonly string[]
+  /** Returns the present addresses of the coordinators, if they change. Default: always `coordinators`. */
+  readonly coordinatorsNow?: () => readonly string[]
   readonly clusterName: string
   readonly transport: string
   /**
@@ -89,12 +94,19 @@ interface ServerProcessOptions {
   readonly protocolNamed: (name: Replication) => ReplicationProtocol
 }
 
+export interface ServerProcess {
+  /** The ports at which it listens. A port is null if there is no such listener. */
+  readonly ports: { readonly native: number | null; readonly http: number; readonly redis: number | null }
+  status(): DataServerStatus
+  stop(): Promise<void>
+}
+
 /**
  * Starts a data server. Resolves once it listens. It takes part in chains when the manager gives it one.
  *
  * @throws if the directory is another server's, a port is taken, the log is damaged, or SIGTERM came first.
  */
-export async function startServerProcess(options: ServerProcessOptions): Promise<{ stop(): Promise<void> }> {
+export async function startServerProcess(options: ServerProcessOptions): Promise<ServerProcess> {
   const { id, logger } = options
   checkOptions(options)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
@@ -102,7 +114,8 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   const tls = NodeTls.of(options.tls ?? null, logger)
   const guard = guardOf({ secret, tls, logger })
   if (secret !== null) noteBroker(options.transport, logger)
-  const ports = nodeControlPorts(logger, { ...guard.tree, ...(tls && { tls: tls.dial }) })
+  const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
+  const ports = nodeControlPorts(logger, access, options.coordinatorsNow)
   const { cluster, memory } = await findCluster(options, ports, data)
   const { durability, replication } = cluster
   const incarnation = data.nextIncarnation()
@@ -130,7 +143,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     ...(secret !== null && { proof: linkProof(secret, guard.users) }),
     tls,
     certificates: guard.certificates,
-    coordinators: () => options.coordinators,
+    coordinators: options.coordinatorsNow ?? (() => options.coordinators),
     ticketOf: (principal) => guard.tickets?.issue(principal) ?? null,
     logger,
     syncTimes,
@@ -144,6 +157,7 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     server,
     cluster,
     listen: { host: options.host, port: options.httpPort },
+    posts: options.posts,
     guard,
     tls,
     syncTimes,
@@ -168,7 +182,11 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
     { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
     'data server is up',
   )
-  return { stop: () => stopAll({ server, membership, compactor, redis, http, tls, data, memory, logger }) }
+  return {
+    ports: { native: server.address?.port ?? null, http: http.port, redis: redis?.port ?? null },
+    status: () => server.status(),
+    stop: () => stopAll({ server, membership, compactor, redis, http, tls, data, memory, logger }),
+  }
 }
 
 /** Validates names and addresses before the server's data directory is created. */

@@ -1,4 +1,5 @@
 import type { InferredOptionTypes } from 'yargs'
+import { PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
 import { sessionBounds } from '../../../coordinator/process/listener-limits.ts'
 import type { ListenerSettings } from '../../../coordinator/process/options.ts'
 import { DEFAULT_WORDS, FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
@@ -61,6 +62,10 @@ const options = {
     'Memory limit for all znodes in bytes. Beyond it, only the cluster itself can add data',
   ),
   manager: flagOn('Take part in the election of the manager'),
+  'gather-time': numberOr(
+    PLANNER_LIMITS.gatherMs,
+    'For a new cluster: milliseconds for which the manager waits for more servers before it creates the chains',
+  ),
   ...clusterShapeOptions,
   ...clusterOption,
   ...transportOption,
@@ -87,7 +92,7 @@ export const runCoordinatorCommand = command({
   handler: async (args) => {
     if (!args.manager)
       refuseOptions(
-        Object.keys(clusterShapeOptions),
+        [...Object.keys(clusterShapeOptions), 'gather-time'],
         'is for the manager, and does nothing beside --no-manager',
       )
     const manager = args.manager ? clusterShapeOf(args) : null
@@ -110,6 +115,7 @@ export const runCoordinatorCommand = command({
         formerSecret: formerSecretOf(args),
         join: args.join === undefined ? null : splitList(args.join),
         manager,
+        gatherMs: args['gather-time'],
         logger,
       })
     })

@@ -1,0 +1,115 @@
+/**
+ * Runs a node's coordinator as a child process, so that the clients of the data server cannot delay it. The
+ * child is started again whenever it ends, and it ends when the node does, even if the node is killed.
+ */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import type { DestinationStream, Logger } from 'pino'
+import { hostText } from '../../protocol/address.ts'
+import type { TlsFiles } from '../../runtime/security/tls.ts'
+import { NODE_ARGS } from '../node-args.ts'
+import type { NodeDirectory } from './node-directory.ts'
+import { coordinatorIdOf } from './roster.ts'
+import { clientAddresses } from './sessions.ts'
+
+export interface ChildOptions {
+  /** The script of the program `catenary`. */
+  readonly program: string
+  readonly tls: TlsFiles | null
+  readonly formerSecretFile: string | null
+  readonly logger: Logger
+  /** Receives the child's log, as JSON lines. */
+  readonly log: DestinationStream
+}
+
+/** The pause before a restart doubles between these bounds, while the child ends soon after its start. */
+const PAUSE_MS_MIN = 250
+const PAUSE_MS_MAX = 10_000
+const STOP_MS = 10_000
+
+export class CoordinatorChild {
+  readonly #directory: NodeDirectory
+  readonly #options: ChildOptions
+  #child: ChildProcess | null = null
+  #isWanted = false
+  #restart: NodeJS.Timeout | undefined
+  #pauseMs = PAUSE_MS_MIN
+
+  constructor(directory: NodeDirectory, options: ChildOptions) {
+    this.#directory = directory
+    this.#options = options
+  }
+
+  start(): void {
+    if (this.#isWanted) return
+    this.#isWanted = true
+    if (this.#options.tls !== null) process.on('SIGHUP', this.#passHangup)
+    this.#spawn()
+  }
+
+  async stop(): Promise<void> {
+    this.#isWanted = false
+    clearTimeout(this.#restart)
+    process.off('SIGHUP', this.#passHangup)
+    const child = this.#child
+    if (child === null) return
+    const insist = setTimeout(() => child.kill('SIGKILL'), STOP_MS)
+    await new Promise((resolve) => child.once('close', resolve).kill('SIGTERM'))
+    clearTimeout(insist)
+  }
+
+  readonly #passHangup = () => void this.#child?.kill('SIGHUP')
+
+  #spawn(): void {
+    const { program, logger, log } = this.#options
+    const startedMs = performance.now()
+    const child = spawn(process.execPath, [...NODE_ARGS.coordinator, program, ...this.#arguments()], {
+      // The IPC channel carries no messages. The child sees it close when the node exits.
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+      // Ctrl-C must not reach the child, because the data server needs it to leave its chains.
+      detached: true,
+      // The node's variables would be taken as options of the child.
+      env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CATENARY_'))),
+    })
+    this.#child = child
+    if (child.stdout) createInterface(child.stdout).on('line', (line) => log.write(`${line}\n`))
+    if (child.stderr)
+      createInterface(child.stderr).on('line', (line) => line && logger.error(`coordinator: ${line}`))
+    child.on('error', (error) => logger.error(`coordinator: ${error.message}`))
+    child.once('close', (status, signal) => {
+      this.#child = null
+      if (!this.#isWanted) return
+      if (performance.now() - startedMs > PAUSE_MS_MAX) this.#pauseMs = PAUSE_MS_MIN
+      logger.warn({ reason: signal ?? `status ${status}` }, 'the coordinator has ended, and is started again')
+      this.#restart = setTimeout(() => this.#spawn(), this.#pauseMs)
+      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX)
+    })
+  }
+
+  #arguments(): string[] {
+    const { state, coordinatorPath, secretFile } = this.#directory
+    const { tls, formerSecretFile, logger } = this.#options
+    const options = {
+      id: coordinatorIdOf(state.number ?? 0),
+      data: coordinatorPath,
+      members: state.coordinators
+        .map(({ id, host, peerPort, clientPort }) => `${id}=${hostText(host)}:${peerPort}:${clientPort}`)
+        .join(','),
+      // With `--join`, a coordinator that has lost its directory does not found a second ensemble.
+      join: state.coordinator === 'founding' ? null : clientAddresses(state.coordinators).join(','),
+      'http-port': state.ports['coordinator-http-port'],
+      // The first node serves at once, and does not wait for more servers.
+      'gather-time': 0,
+      'secret-file': secretFile,
+      'former-secret-file': formerSecretFile,
+      'tls-cert': tls?.cert,
+      'tls-key': tls?.key,
+      'tls-ca': tls?.ca,
+      'log-level': logger.level,
+    }
+    const words = Object.entries(options).flatMap(([name, value]) =>
+      value === null || value === undefined ? [] : `--${name}=${value}`,
+    )
+    return ['coordinator', ...words, ...(tls?.mutual ? ['--tls-mutual'] : [])]
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Finds out whether others reach a new node, before anything is written. The new node listens on all its
+ * ports for a moment. A node of the cluster connects and sends a challenge, which only the new node can
+ * answer. So another program that listens at that address does not pass.
+ */
+import { randomBytes } from 'node:crypto'
+import { lookup } from 'node:dns/promises'
+import { BlockList, createServer, type Server, type Socket } from 'node:net'
+import { createServer as createTlsServer } from 'node:tls'
+import { addressText } from '../../protocol/address.ts'
+import type { Address } from '../../protocol/transport.ts'
+import type { NodeTls } from '../../runtime/security/tls.ts'
+import { dialSocket } from '../../transport/dial-socket.ts'
+import { listen } from '../../transport/listen.ts'
+import { tlsFailureText } from '../../transport/tls-mistakes.ts'
+import type { Application } from './join-messages.ts'
+import { type NodePorts, PORT_NAMES } from './node-directory.ts'
+
+const DIAL_MS = 5000
+const CONNECTIONS_MAX = 64
+/** The ports that other processes of the cluster connect to. A firewall may close the rest. */
+const DIALLED = ['port', 'http-port', 'coordinator-port', 'peer-port'] as const
+
+/**
+ * Listens on the node's ports while `work` runs.
+ * @throws if a port is in use, or `host` is not an address of this machine.
+ */
+export async function whileListening<Result>(
+  { host, ports, tls }: { readonly host: string; readonly ports: NodePorts; readonly tls: NodeTls | null },
+  work: (application: Application) => Promise<Result>,
+): Promise<Result> {
+  const [challenge, answer] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')]
+  const servers: Server[] = []
+  const sockets = new Set<Socket>()
+  const onSocket = (socket: Socket) =>
+    void firstText(socket, challenge.length).then(
+      (text) => (text === challenge ? socket.end(answer) : socket.destroy()),
+      () => socket.destroy(),
+    )
+  try {
+    for (const name of PORT_NAMES) {
+      const server = tls === null ? createServer(onSocket) : createTlsServer(tls.serverOptions(), onSocket)
+      server.maxConnections = CONNECTIONS_MAX
+      server.on('connection', (socket: Socket) => {
+        sockets.add(socket.once('close', () => sockets.delete(socket)))
+      })
+      const address = { host, port: ports[name] }
+      await listen(server, address, () => {}).catch((error: NodeJS.ErrnoException) => {
+        throw new Error(listenProblem(error, address, name), { cause: error })
+      })
+      servers.push(server)
+    }
+    return await work({ host, ports: DIALLED.map((name) => ports[name]), challenge, answer })
+  } finally {
+    const closed = servers.map((server) => new Promise((resolve) => server.close(resolve)))
+    for (const socket of sockets) socket.destroy()
+    await Promise.all(closed)
+  }
+}
+
+function listenProblem({ code, message }: NodeJS.ErrnoException, address: Address, option: string): string {
+  if (code === 'EADDRINUSE')
+    return `${addressText(address)} is in use. If another node runs there, give this one another --host; otherwise choose another --${option}`
+  if (code === 'EADDRNOTAVAIL')
+    return `--host ${address.host} is not an address of this machine. Give the address under which the other nodes reach it`
+  return `cannot listen on ${addressText(address)} (--host, --${option}): ${message}`
+}
+
+/**
+ * Connects to each port of a new node. Returns the first problem, or null if that node answers at all of
+ * them.
+ */
+export async function dialBack(application: Application, tls: NodeTls | null): Promise<string | null> {
+  const { host, ports, challenge, answer } = application
+  const problems = await Promise.all(
+    ports.map(async (port) => {
+      const socket = dialSocket({ host, port }, tls?.dial ?? null)
+      socket.write(challenge)
+      const problem = await firstText(socket, answer.length).then(
+        (text) => (text === answer ? null : 'another program answers there'),
+        (error: Error) => tlsFailureText(error),
+      )
+      socket.destroy()
+      return problem && `${addressText({ host, port })} (${problem})`
+    }),
+  )
+  return problems.find((problem) => problem !== null) ?? null
+}
+
+/** Reads at least `length` characters, or all that come before the connection ends. */
+function firstText(socket: Socket, length: number): Promise<string> {
+  return new Promise((resolve, reject) => {
+    let text = ''
+    const timer = setTimeout(() => reject(new Error(`no answer in ${DIAL_MS / 1000} s`)), DIAL_MS)
+    socket.on('error', reject)
+    socket.on('data', (chunk) => {
+      if (text.length < length) text += chunk.toString()
+      if (text.length >= length) resolve(text)
+    })
+    socket.on('close', () => {
+      clearTimeout(timer)
+      resolve(text)
+    })
+  })
+}
+
+const LOOPBACK = new BlockList()
+LOOPBACK.addSubnet('127.0.0.0', 8, 'ipv4')
+LOOPBACK.addAddress('::1', 'ipv6')
+const WILDCARD = new BlockList()
+WILDCARD.addAddress('0.0.0.0', 'ipv4')
+WILDCARD.addAddress('::', 'ipv6')
+
+/** Says what kind of address a host has on this machine. `unknown` means that its name does not resolve. */
+export async function kindOfHost(host: string): Promise<'loopback' | 'wildcard' | 'network' | 'unknown'> {
+  const found = host === '' ? null : await lookup(host).catch(() => null)
+  if (found === null) return 'unknown'
+  const family = found.family === 6 ? 'ipv6' : 'ipv4'
+  if (WILDCARD.check(found.address, family)) return 'wildcard'
+  return LOOPBACK.check(found.address, family) ? 'loopback' : 'network'
+}

@@ -1,0 +1,50 @@
+/** Decides what one node does next about the ensemble. The decision depends only on the present state. */
+import type { EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'
+import { plainHost } from '../../protocol/address.ts'
+import type { NodeState } from './node-directory.ts'
+import type { Roster } from './roster.ts'
+
+export const ENSEMBLE_SIZE = 3
+/** The number of a coordinator is part of its session ids, and cannot be greater. */
+const NUMBER_MAX = 127
+
+export type EnsembleStep =
+  /** Add this node's coordinator to the ensemble, as a learner. */
+  | { readonly type: 'add' }
+  /** Start the coordinator, because the ensemble has it. */
+  | { readonly type: 'start' }
+  /** Give these learners their votes, if all of them have caught up. */
+  | { readonly type: 'promote'; readonly learners: readonly EnsembleRow[] }
+  /** Stop the coordinator for good, because an operator has removed it. */
+  | { readonly type: 'retire' }
+
+export type OwnNode = Pick<NodeState, 'host' | 'ports' | 'coordinator'> & { readonly number: number }
+
+export function nextEnsembleStep(
+  rows: readonly EnsembleRow[],
+  roster: Roster,
+  node: OwnNode,
+): EnsembleStep | null {
+  if (node.coordinator === 'removed') return null
+  const own = rows.find((row) => row.number === node.number && hasAddressOf(node, row))
+  // An observer that an operator has added belongs to no node. It is neither counted nor promoted.
+  const members = rows.filter((row) => row.role === 'participant' || isOfNode(row, roster))
+  if (own === undefined) {
+    if (node.coordinator !== 'none') return { type: 'retire' }
+    const clashes = rows.some((row) => row.number === node.number || hasAddressOf(node, row))
+    return members.length < ENSEMBLE_SIZE && node.number <= NUMBER_MAX && !clashes ? { type: 'add' } : null
+  }
+  if (node.coordinator === 'none') return { type: 'start' }
+  // Two voters would stop if either of them failed, which is worse than one. So the second waits for the
+  // third.
+  if (own.role === 'participant' || members.length < ENSEMBLE_SIZE) return null
+  return { type: 'promote', learners: members.filter((row) => row.role === 'observer') }
+}
+
+export const isOfNode = (row: EnsembleRow, roster: Roster): boolean =>
+  roster.some(({ number, host }) => number === row.number && host === plainHost(row.host))
+
+/** Whether a coordinator has a port that this node's coordinator would listen on. */
+export const hasAddressOf = ({ host, ports }: Pick<NodeState, 'host' | 'ports'>, row: EnsembleRow): boolean =>
+  plainHost(row.host) === host &&
+  (row.peerPort === ports['peer-port'] || row.clientPort === ports['coordinator-port'])

@@ -1,0 +1,170 @@
+/**
+ * The data directory of a node. `node.json` is written last, so a directory without it belongs to no node
+ * yet. The data server and the coordinator have ordinary data directories inside.
+ */
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import * as v from 'valibot'
+import { type Parsed, parseJsonOrThrow, port, positiveCount } from '../../protocol/json.ts'
+import { readSecretFile } from '../../runtime/security/secret.ts'
+import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
+import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
+import { closeToOthers } from '../../runtime/storage/private-files.ts'
+import { makeToken } from './token.ts'
+
+/** The ports of a node, by the names of their options. */
+export type NodePorts = Parsed<typeof portsSchema>
+const portsSchema = v.object({
+  port,
+  'http-port': port,
+  'redis-port': port,
+  'coordinator-port': port,
+  'peer-port': port,
+  'coordinator-http-port': port,
+})
+
+export const DEFAULT_PORTS: NodePorts = {
+  port: 7001,
+  'http-port': 8001,
+  'redis-port': 6379,
+  'coordinator-port': 2181,
+  'peer-port': 2881,
+  'coordinator-http-port': 9001,
+}
+export const PORT_NAMES = v.keyof(portsSchema).options
+
+export const coordinatorsSchema = v.pipe(
+  v.array(v.object({ id: v.string(), host: v.string(), peerPort: port, clientPort: port })),
+  v.minLength(1),
+)
+
+/** The content of `node.json`. */
+export type NodeState = Parsed<typeof stateSchema>
+const stateSchema = v.object({
+  format: v.literal(1),
+  /** The name of the cluster in its tokens. */
+  cluster: v.string(),
+  /** A random name of this directory, by which it finds its record in the roster again after a crash. */
+  id: v.string(),
+  /** The server is `n<number>`, and the coordinator `coordinator-<number>`. Null until the roster has it. */
+  number: v.nullable(positiveCount),
+  host: v.string(),
+  ports: portsSchema,
+  usesTls: v.boolean(),
+  /**
+   * `founding`: the coordinator creates the ensemble. `member`: the ensemble has had this node's coordinator
+   * in its configuration. `removed`: an operator has removed it, and this node never runs one again.
+   */
+  coordinator: v.picklist(['none', 'founding', 'member', 'removed']),
+  /** The ensemble, as last seen. A restart needs no other address. */
+  coordinators: coordinatorsSchema,
+  /** Whether the node has never been ready, and so has not yet printed what to do next. */
+  isNew: v.boolean(),
+})
+
+/** These files may be in a directory without `node.json`, because a first start was interrupted. */
+const LEFTOVER = /^(lock(\..*)?|cluster\.secret|admin\.password|lost\+found|.*\.[0-9a-f]{12}\.tmp)$/
+
+export class NodeDirectory {
+  readonly path: string
+  readonly secretFile: string
+  readonly passwordFile: string
+  readonly serverPath: string
+  readonly coordinatorPath: string
+  readonly #stateFile: string
+  #state: NodeState | null = null
+  #lock: DirectoryLock | null = null
+
+  /**
+   * Reads the directory, and changes nothing. It need not exist.
+   * @throws if `node.json` is damaged.
+   */
+  constructor(path: string) {
+    this.path = resolve(path)
+    this.secretFile = join(this.path, 'cluster.secret')
+    this.passwordFile = join(this.path, 'admin.password')
+    this.serverPath = join(this.path, 'server')
+    this.coordinatorPath = join(this.path, 'coordinator')
+    this.#stateFile = join(this.path, 'node.json')
+    this.#read()
+  }
+
+  get hasNode(): boolean {
+    return this.#state !== null
+  }
+
+  get state(): NodeState {
+    if (this.#state !== null) return this.#state
+    throw new Error(`${this.path} is not the data directory of a node: it has no node.json`)
+  }
+
+  /** Makes a token with which other nodes join through this one. The node need not run. */
+  token(ttlMs?: number): string {
+    const { cluster, usesTls, host, ports } = this.state
+    const address = { host, port: ports['http-port'] }
+    return makeToken(readSecretFile(this.secretFile), { cluster, usesTls, address }, ttlMs)
+  }
+
+  /** @throws if the directory has files that a new node must not be mixed with. */
+  checkEmpty(): void {
+    const names = this.#attempt(() => (existsSync(this.path) ? readdirSync(this.path) : []))
+    const found = names.filter((name) => !LEFTOVER.test(name))
+    if (found.length > 0)
+      throw new Error(
+        `data directory ${this.path} is not empty (${found.slice(0, 3).join(', ')}) and has no node.json. Use an empty directory.`,
+      )
+  }
+
+  /** @throws if another process uses the directory. */
+  lock(): void {
+    this.#lock = this.#attempt(() => lockDirectory(this.path))
+    this.#read()
+  }
+
+  /** Creates and locks the directory of a new node. */
+  create(state: NodeState, { secret, password }: { secret: string; password?: string }): void {
+    this.#attempt(() => mkdirSync(this.path, { recursive: true, mode: 0o700 }))
+    this.lock()
+    this.checkEmpty()
+    closeToOthers(this.path) // if this fails, the files still have mode 0600
+    writeFileAtomically(this.secretFile, `${secret}\n`)
+    if (password !== undefined) writeFileAtomically(this.passwordFile, `${password}\n`)
+    this.#write(state)
+  }
+
+  /** Changes `node.json` durably. */
+  update(change: Partial<NodeState>): void {
+    const next = { ...this.state, ...change }
+    if (JSON.stringify(next) !== JSON.stringify(this.state)) this.#write(next)
+  }
+
+  close(): void {
+    this.#lock?.release()
+  }
+
+  #write(state: NodeState): void {
+    writeFileAtomically(this.#stateFile, `${JSON.stringify(state, null, 2)}\n`)
+    this.#state = state
+  }
+
+  #read(): void {
+    if (!existsSync(this.#stateFile)) return
+    const refuse = (problem: string) =>
+      new Error(`${this.#stateFile} is damaged, or was written by a newer version: ${problem}`)
+    const text = this.#attempt(() => readFileSync(this.#stateFile, 'utf8'))
+    this.#state = parseJsonOrThrow(stateSchema, text, refuse)
+  }
+
+  #attempt<Result>(work: () => Result): Result {
+    try {
+      return work()
+    } catch (cause) {
+      if (!(cause instanceof Error) || !('syscall' in cause)) throw cause
+      throw new Error(`data directory ${this.path} cannot be used: ${cause.message}`, { cause })
+    }
+  }
+}
+
+/** Reads a file with one word in it, such as the secret. Returns null if there is no such file. */
+export const wordIn = (file: string): string | null =>
+  existsSync(file) ? readFileSync(file, 'utf8').trim() : null

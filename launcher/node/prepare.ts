@@ -1,0 +1,174 @@
+/**
+ * Prepares a node's directory: for the first node, for one that joins, or for a restart. Every check comes
+ * before the first write, so an error leaves both the directory and the cluster as they were.
+ */
+import { randomBytes, randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { addressText } from '../../protocol/address.ts'
+import { ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
+import type { NodeTls } from '../../runtime/security/tls.ts'
+import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { freePorts } from '../free-ports.ts'
+import { askToJoin, NoAnswerError } from './ask-to-join.ts'
+import { dialBack, kindOfHost, whileListening } from './dial-back.ts'
+import { hasAddressOf } from './ensemble-step.ts'
+import {
+  DEFAULT_PORTS,
+  type NodeDirectory,
+  type NodePorts,
+  type NodeState,
+  PORT_NAMES,
+  wordIn,
+} from './node-directory.ts'
+import { coordinatorIdOf, readCluster } from './roster.ts'
+import { clientAddresses, inSession } from './sessions.ts'
+import { CLUSTER_BYTES, type JoinToken, parseToken } from './token.ts'
+
+export interface Preparation {
+  readonly host: string
+  /**
+   * The ports that were given. 0 takes a free one. The others are those of the last start, or the defaults.
+   */
+  readonly ports: { readonly [Name in keyof NodePorts]?: number | undefined }
+  /**
+   * The token, or a file that has it or will have it. Null founds a cluster, unless the directory has one.
+   */
+  readonly join: { readonly token: string } | { readonly file: string } | null
+  /** Prints text for people. */
+  readonly say: (text: string) => void
+}
+
+type Listening = Pick<NodeState, 'host' | 'ports'> & { readonly tls: NodeTls | null }
+
+const COORDINATORS_MS = 15_000
+const WAIT_MS = 500
+
+/** Locks the directory, which has a `node.json` afterwards. */
+export async function prepare(
+  directory: NodeDirectory,
+  options: Preparation,
+  tls: NodeTls | null,
+): Promise<void> {
+  if (directory.hasNode) return reopen(directory, options, tls)
+  const { host, join, say } = options
+  if (join !== null) tokenOf(join)
+  directory.checkEmpty()
+  await checkHost(host)
+  const listening = { host, ports: await newPorts(options), tls }
+  if (join === null) return found(directory, listening)
+  for (let said = ''; ; await sleep(WAIT_MS)) {
+    const token = tokenOf(join)
+    let reason = `there is no file ${'file' in join ? join.file : ''} yet`
+    try {
+      if (token !== null) return await joinCluster(directory, token, listening)
+    } catch (error) {
+      // With a file, all nodes may have been started at the same time.
+      if (!(error instanceof NoAnswerError && 'file' in join)) throw error
+      reason = error.message
+    }
+    if (reason !== said) say(`Waiting to join: ${reason}.`)
+    said = reason
+  }
+}
+
+/** Returns null if the token's file does not exist yet. */
+function tokenOf(join: NonNullable<Preparation['join']>): JoinToken | null {
+  if ('token' in join) return parseToken(join.token, '--join')
+  const text = wordIn(join.file)
+  return text === null ? null : parseToken(text, `--join-file ${join.file}`)
+}
+
+function reopen(directory: NodeDirectory, options: Preparation, tls: NodeTls | null): void {
+  const { state, path } = directory
+  const token = options.join && tokenOf(options.join)
+  if (token !== null && token.cluster !== state.cluster)
+    throw new Error(
+      `${path} belongs to a node of another cluster than the token. Start it without the token, or join with an empty directory`,
+    )
+  const ports = { ...state.ports }
+  for (const name of PORT_NAMES) ports[name] = options.ports[name] || ports[name]
+  // The ensemble's log has these three, and the other coordinators dial them.
+  const fixed = [
+    ['host', state.host, options.host],
+    ['coordinator-port', state.ports['coordinator-port'], ports['coordinator-port']],
+    ['peer-port', state.ports['peer-port'], ports['peer-port']],
+  ]
+  for (const [name, before, now] of fixed)
+    if (before !== now)
+      throw new Error(
+        `${path} belongs to a node with --${name} ${before}, which cannot be changed to ${now}. Start it as before, or join as a new node with an empty directory`,
+      )
+  readSecretFile(directory.secretFile)
+  directory.lock()
+  if (state.usesTls && tls === null) options.say('This node has used TLS before, and now runs without it.')
+  directory.update({ ports, usesTls: tls !== null })
+}
+
+async function checkHost(host: string): Promise<void> {
+  const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await kindOfHost(host) : 'unknown'
+  if (kind === 'loopback' || kind === 'network') return
+  const problem =
+    kind === 'wildcard' ? 'cannot be dialled' : 'is no address, and no name that this machine knows'
+  throw new Error(
+    `--host ${JSON.stringify(host)} ${problem}. Give the address under which the other nodes reach this machine`,
+  )
+}
+
+async function newPorts({ ports: given }: Preparation): Promise<NodePorts> {
+  const ports = { ...DEFAULT_PORTS }
+  const free = await freePorts(PORT_NAMES.filter((name) => given[name] === 0).length)
+  for (const name of PORT_NAMES) ports[name] = (given[name] === 0 ? free.pop() : given[name]) ?? ports[name]
+  return ports
+}
+
+const newState = ({ host, ports, tls }: Listening) =>
+  ({ format: 1, id: randomUUID(), host, ports, usesTls: tls !== null, isNew: true }) as const
+
+async function found(directory: NodeDirectory, listening: Listening): Promise<void> {
+  const { host, ports, tls } = listening
+  const problem = await whileListening(listening, (application) => dialBack(application, tls))
+  if (problem !== null) throw new Error(`this node cannot reach itself at ${problem}`)
+  const kept = wordIn(directory.secretFile)
+  if (kept !== null) readSecretFile(directory.secretFile)
+  const own = {
+    id: coordinatorIdOf(1),
+    host,
+    peerPort: ports['peer-port'],
+    clientPort: ports['coordinator-port'],
+  }
+  const cluster = randomBytes(CLUSTER_BYTES).toString('hex')
+  directory.create(
+    { ...newState(listening), cluster, number: 1, coordinator: 'founding', coordinators: [own] },
+    {
+      secret: kept ?? randomBytes(32).toString('base64url'),
+      password: wordIn(directory.passwordFile) || randomBytes(16).toString('hex'),
+    },
+  )
+}
+
+async function joinCluster(directory: NodeDirectory, token: JoinToken, listening: Listening): Promise<void> {
+  const { tls } = listening
+  const { secret, coordinators } = await whileListening(listening, (application) =>
+    askToJoin(token, application, tls),
+  )
+  if ((wordIn(directory.secretFile) ?? secret) !== secret)
+    throw new Error(`${directory.secretFile} is the secret of another cluster. Use an empty directory`)
+  const access = { ...treeAccess(new ClusterSecret(Buffer.from(secret))), ...(tls && { tls: tls.dial }) }
+  const cluster = await inSession({ members: coordinators, access, timeoutMs: COORDINATORS_MS }, readCluster)
+  if (cluster === null)
+    throw new NoAnswerError(
+      `the coordinators ${clientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_MS / 1000} s. Most of them must run, and this machine must reach them`,
+    )
+  const holder = cluster.config.rows.find((row) => hasAddressOf(listening, row))
+  if (holder !== undefined) {
+    const id = coordinatorIdOf(holder.number)
+    throw new Error(
+      `${addressText({ host: listening.host, port: holder.clientPort })} is the address of ${id}, a member of the cluster. ` +
+        `Start that node with its own --data. If its directory is lost for good, run \`catenary coordinator remove ${id}\`, and then join again`,
+    )
+  }
+  directory.create(
+    { ...newState(listening), cluster: token.cluster, number: null, coordinator: 'none', coordinators },
+    { secret },
+  )
+}

@@ -1,0 +1,136 @@
+/** Tells the person who has started a node when it is ready, what to do next, and how safe the data is. */
+import { resolve } from 'node:path'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { formatStoreUrl } from '../../client/url.ts'
+import { addressText } from '../../protocol/address.ts'
+import { servingMembers } from '../../protocol/chain-config.ts'
+import type { DataServerStatus } from '../../protocol/status.ts'
+import { PATHS } from '../../runtime/cluster-znodes.ts'
+import type { TlsFiles } from '../../runtime/security/tls.ts'
+import { unreadyReason } from '../../server/status/readiness.ts'
+import type { EnsembleKeeper } from './ensemble-keeper.ts'
+import { ENSEMBLE_SIZE, isOfNode } from './ensemble-step.ts'
+import { type NodeDirectory, wordIn } from './node-directory.ts'
+import { serverIdOf } from './roster.ts'
+
+interface ReporterParts {
+  readonly status: () => DataServerStatus
+  readonly client: CoordinatorClient
+  readonly keeper: Pick<EnsembleKeeper, 'seen'>
+  readonly directory: NodeDirectory
+  readonly tls: TlsFiles | null
+  readonly isLoopback: boolean
+  readonly say: (text: string) => void
+}
+
+export const FIRST_USER = 'admin'
+
+const STARTING_MS = 50
+const RUNNING_MS = 1000
+/** A node that is not ready after this time says what it waits for. */
+const PATIENCE_MS = 5000
+
+/** Starts to report. Returns the function that stops it. */
+export function startReporter(parts: ReporterParts): () => void {
+  const { client, directory, say } = parts
+  const startedMs = performance.now()
+  let registered: readonly string[] = []
+  let isReady = false
+  let said = ''
+  const sayOnce = (line: string) => {
+    if (line !== said) say(line)
+    said = line
+  }
+  const look = () => {
+    const status = parts.status()
+    const reason = isReady ? null : waitsFor(status)
+    if (reason !== null && performance.now() - startedMs > PATIENCE_MS) sayOnce(`Not ready yet: ${reason}.`)
+    if (reason === null && !isReady) {
+      isReady = true
+      const { host, ports, isNew } = directory.state
+      const role = isMember(status) ? '' : ', as a spare'
+      say(`Node ${status.server} is ready at ${addressText({ host, port: ports.port })}${role}.`)
+      if (isNew) say(nextSteps(parts))
+      directory.update({ isNew: false })
+    }
+    const { seen } = parts.keeper
+    if (isReady && !status.hearsCoordinators) sayOnce('Cluster: this node does not reach the coordinators.')
+    else if (isReady && seen !== null && registered.includes(status.server))
+      sayOnce(redundancyText(status, seen, registered))
+    timer = setTimeout(look, isReady ? RUNNING_MS : STARTING_MS)
+  }
+  client.watchChildren(PATHS.servers, (servers) => {
+    registered = servers ?? []
+  })
+  let timer = setTimeout(look)
+  return () => clearTimeout(timer)
+}
+
+const isMember = ({ server, configurations }: DataServerStatus): boolean =>
+  configurations.some(({ members }) => members.some((member) => member.server === server))
+
+/** Returns null if the server serves, or is a spare because every chain has enough members. */
+function waitsFor(status: DataServerStatus): string | null {
+  const { configurations, cluster } = status
+  const reason = unreadyReason(status)
+  if (reason !== null || isMember(status)) return reason
+  const isShort = configurations.some(({ members }) => members.length < (cluster?.replicationFactor ?? 0))
+  return configurations.length === 0 || isShort ? 'waiting for a place in a chain' : null
+}
+
+/** Counts only the copies and coordinators of nodes that are registered, because the others may be dead. */
+function redundancyText(
+  { configurations, cluster }: DataServerStatus,
+  { rows, roster }: NonNullable<EnsembleKeeper['seen']>,
+  registered: readonly string[],
+): string {
+  const counts = configurations.map(
+    (chain) => servingMembers(chain).filter(({ server }) => registered.includes(server)).length,
+  )
+  const copies = counts.length === 0 ? 0 : Math.min(...counts)
+  const wanted = cluster?.replicationFactor ?? copies
+  const voters = rows.filter(({ role }) => role === 'participant')
+  const live = voters.filter((row) => !isOfNode(row, roster) || registered.includes(serverIdOf(row.number)))
+  const size = Math.max(ENSEMBLE_SIZE, voters.length)
+  if (copies >= Math.max(2, wanted) && live.length === size)
+    return `Cluster: ${copies} copies of the data, ${size} voting coordinators. Any one node may fail.`
+  return `Cluster: ${copies} of ${wanted} copies of the data, ${live.length} of ${size} voting coordinators. Not redundant: it needs three running nodes.`
+}
+
+/** The text of a node's first start. Only the first node has the password, and shows it only here. */
+function nextSteps({ directory, tls, isLoopback }: ReporterParts): string {
+  const { host, ports, number } = directory.state
+  const files = tls && {
+    ...(tls.ca !== null && { ca: resolve(tls.ca) }),
+    ...(tls.mutual && { cert: resolve(tls.cert), key: resolve(tls.key) }),
+  }
+  const store = { servers: [addressText({ host, port: ports.port })], ...(files && { tls: files }) }
+  const login = `  catenary login ${quoted(formatStoreUrl(store))} --secret-file ${quoted(directory.secretFile)}`
+  const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
+  const password = number === 1 ? wordIn(directory.passwordFile) : null
+  if (password === null) return ['', ...forCommands].join('\n')
+  const tlsOptions = tls === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
+  // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
+  const url = formatStoreUrl({
+    ...store,
+    user: FIRST_USER,
+    password: process.stdout.isTTY ? password : 'PASSWORD',
+  })
+  return [
+    '',
+    isLoopback
+      ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
+      : 'To add a node, run this on another machine:',
+    `  catenary node --data ./data --host <its address> --join ${directory.token()}${tlsOptions}`,
+    `The token expires in an hour. \`catenary node token --data ${quoted(directory.path)}\` prints a new one.`,
+    '',
+    `Applications connect to this URL; the password is in ${directory.passwordFile}:`,
+    `  ${url}`,
+    '',
+    ...forCommands,
+  ].join('\n')
+}
+
+/** Quotes a word for a shell, if it needs that. */
+const quoted = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`

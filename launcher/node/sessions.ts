@@ -1,0 +1,46 @@
+/** Helpers for the sessions that a node opens at the coordinators. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { coordinator } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { EnsembleMember } from '../../coordinator/process/options.ts'
+import { addressText } from '../../protocol/address.ts'
+import type { SessionAccess } from '../../runtime/node-control-ports.ts'
+
+const RETRY_MS = 100
+
+export const clientAddresses = (members: readonly EnsembleMember[]): string[] =>
+  members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
+
+/**
+ * Repeats `work` until it ends in another way than by a lost connection or session, or by a missing znode.
+ */
+export async function persistently<Result>(work: () => Promise<Result>): Promise<Result> {
+  for (;;) {
+    try {
+      return await work()
+    } catch (error) {
+      if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'NO_NODE')) throw error
+    }
+    await sleep(RETRY_MS)
+  }
+}
+
+/** Runs `work` in a session of its own. Returns null if it has not succeeded within `timeoutMs`. */
+export async function inSession<Result>(
+  options: { members: readonly EnsembleMember[]; access: SessionAccess; timeoutMs: number },
+  work: (client: CoordinatorClient) => Promise<Result>,
+): Promise<Result | null> {
+  const { members, access, timeoutMs } = options
+  const client = coordinator({ servers: clientAddresses(members), renewExpired: true, ...access })
+  const timer = setTimeout(() => void client.close(), timeoutMs)
+  try {
+    return await persistently(() => work(client))
+  } catch (error) {
+    if (isCoordinatorError(error, 'CLOSED')) return null
+    throw error
+  } finally {
+    clearTimeout(timer)
+    await client.close()
+  }
+}

@@ -1,0 +1,142 @@
+/** Starts the parts of a node in order, and stops them in reverse (docs/architecture/nodes.md). */
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
+import { coordinator } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { plainHost } from '../../protocol/address.ts'
+import { asKey } from '../../protocol/ids.ts'
+import { checkNodeName } from '../../protocol/transport.ts'
+import { protocolNamed } from '../../replication/hosts.ts'
+import { asError } from '../../runtime/as-error.ts'
+import { PATHS, userPath } from '../../runtime/cluster-znodes.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import { newRecord } from '../../runtime/security/passwords.ts'
+import { readSecretFile } from '../../runtime/security/secret.ts'
+import { NodeTls } from '../../runtime/security/tls.ts'
+import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { userToJson } from '../../runtime/security/user-znode.ts'
+import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
+import { startServerProcess } from '../../server/process/server-process.ts'
+import { admissionRoute } from './admission.ts'
+import { type ChildOptions, CoordinatorChild } from './coordinator-child.ts'
+import { kindOfHost } from './dial-back.ts'
+import { EnsembleKeeper } from './ensemble-keeper.ts'
+import { JOIN_PATH } from './join-messages.ts'
+import { NodeDirectory, wordIn } from './node-directory.ts'
+import { type Preparation, prepare } from './prepare.ts'
+import { FIRST_USER, startReporter } from './reporter.ts'
+import { enrol, serverIdOf } from './roster.ts'
+import { clientAddresses, persistently } from './sessions.ts'
+import { TOKEN_TTL_MS } from './token.ts'
+
+interface NodeOptions extends Preparation, ChildOptions {
+  readonly dataPath: string
+  readonly zone: string
+  readonly site: string | undefined
+  /** A file in which the node keeps a valid token, or null. */
+  readonly tokenFile: string | null
+}
+
+/**
+ * Founds a cluster, joins one, or starts a node again. Resolves once the data server listens.
+ * @throws if the node cannot start. The caller must then end the process, which also ends the coordinator.
+ */
+export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
+  const { logger, say, site } = options
+  const host = plainHost(options.host)
+  if (site !== undefined) checkNodeName('site', site)
+  if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
+  const tls = NodeTls.of(options.tls, logger)
+  const directory = new NodeDirectory(options.dataPath)
+  await prepare(directory, { ...options, host }, tls)
+
+  const secret = readSecretFile(directory.secretFile)
+  const access = { ...treeAccess(secret), ...(tls && { tls: tls.dial }) }
+  const coordinatorsNow = () => clientAddresses(directory.state.coordinators)
+  const child = new CoordinatorChild(directory, options)
+  const role = directory.state.coordinator
+  if (role === 'founding' || role === 'member') child.start()
+  const client = coordinator({ servers: coordinatorsNow, renewExpired: true, ...access })
+  if (role === 'founding') await finishFounding(client, directory)
+  const number = directory.state.number ?? (await persistently(() => enrol(client, directory.state)))
+  directory.update({ number })
+  const keeper = new EnsembleKeeper({ number, client, access, directory, child, logger, say })
+
+  const { ports } = directory.state
+  const admission = admissionRoute({ directory, secret: wordIn(directory.secretFile) ?? '', tls, logger })
+  const server = await startServerProcess({
+    id: serverIdOf(number),
+    dataPath: directory.serverPath,
+    host,
+    port: ports.port,
+    httpPort: ports['http-port'],
+    posts: { [JOIN_PATH]: admission },
+    redisPort: ports['redis-port'],
+    redisProxy: true,
+    zone: options.zone,
+    site,
+    sessionTimeoutMs: null,
+    coordinators: coordinatorsNow(),
+    coordinatorsNow,
+    clusterName: 'catenary',
+    transport: 'tcp',
+    secret,
+    tls: options.tls,
+    version: packageVersion(),
+    logger,
+    protocolNamed: (name) => protocolNamed(name, () => ({ next: Math.random })),
+  })
+  const stopTokens = keepTokenFile(directory, options)
+  const isLoopback = (await kindOfHost(host)) === 'loopback'
+  const { status } = server
+  const stopReports = startReporter({ status, client, keeper, directory, tls: options.tls, isLoopback, say })
+  return {
+    stop: async () => {
+      stopReports()
+      stopTokens()
+      keeper.stop()
+      // The server leaves its chains first, for which it may need this node's coordinator.
+      await Promise.all([server.stop(), client.close()])
+      await child.stop()
+      tls?.close()
+      directory.close()
+      say(`Node ${serverIdOf(number)} has stopped.`)
+    },
+  }
+}
+
+/** Creates the roster and the first user. A start that was interrupted here does it again. */
+async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
+  const password = wordIn(directory.passwordFile)
+  if (password === null)
+    throw new Error(`${directory.passwordFile} is missing: begin with an empty directory`)
+  const user = userToJson({
+    grants: [{ role: 'admin', prefix: asKey('') }],
+    record: await newRecord(password),
+  })
+  await persistently(async () => {
+    await client.getData(PATHS.cluster) // fails until the manager has created the cluster
+    await enrol(client, directory.state)
+    await client.ensurePath(PATHS.users)
+    await client.create(userPath(FIRST_USER), user).catch((error: unknown) => {
+      if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+    })
+  })
+  directory.update({ coordinator: 'member' })
+}
+
+/**
+ * Writes a token to `tokenFile` now, and again long before it expires. Returns the function that stops this.
+ */
+function keepTokenFile(directory: NodeDirectory, { tokenFile, logger }: NodeOptions): () => void {
+  if (tokenFile === null) return () => {}
+  const write = () => {
+    try {
+      writeFileAtomically(tokenFile, `${directory.token()}\n`)
+    } catch (error) {
+      logger.error({ reason: asError(error).message }, `--token-file ${tokenFile} cannot be written`)
+    }
+  }
+  write()
+  const timer = setInterval(write, TOKEN_TTL_MS / 4)
+  return () => clearInterval(timer)
+}

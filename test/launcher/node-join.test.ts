@@ -1,0 +1,110 @@
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { rowsIn } from '../../coordinator/znodes/ensemble-rows.ts'
+import { nextEnsembleStep, type OwnNode } from '../../launcher/node/ensemble-step.ts'
+import { readJoinRequest, requestToJoin } from '../../launcher/node/join-messages.ts'
+import { DEFAULT_PORTS } from '../../launcher/node/node-directory.ts'
+import { makeToken, parseToken } from '../../launcher/node/token.ts'
+import { ClusterSecret } from '../../runtime/security/secret.ts'
+
+const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
+const cluster = '0123456789abcdef'
+const address = { host: 'fd00::1', port: 8001 }
+const text = makeToken(secret, { cluster, usesTls: true, address })
+const token = parseToken(text, '--join')
+const application = { host: 'fd00::2', ports: [7001], challenge: 'c', answer: 'a' }
+const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, clientPort: 2181 }]
+const verdict = { secret: 'the secret of this cluster', coordinators }
+
+function accepted(request: string) {
+  const join = readJoinRequest(request, { secret, cluster })
+  if (typeof join === 'string') throw new Error(join)
+  return join
+}
+
+afterEach(() => void vi.useRealTimers())
+
+describe('a token', () => {
+  test('names its cluster and a node, in one word that a shell does not change', () => {
+    expect(token).toMatchObject({ cluster, usesTls: true, address })
+    expect(text).toMatch(/^cat1_[\w-]+$/)
+  })
+
+  test('is refused if it is cut off or has a wrong character anywhere', () => {
+    for (let at = 0; at < text.length; at++) {
+      const mistyped = text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1)
+      for (const wrong of [text.slice(0, at), mistyped])
+        expect(() => parseToken(wrong, '--join')).toThrow(/no token|cut off or mistyped/)
+    }
+  })
+})
+
+describe('the exchange of a token', () => {
+  test('gives the secret to the node that has asked, and not to another holder of the token', () => {
+    const request = requestToJoin(token, application)
+    const join = accepted(request.text)
+    expect(join.application).toEqual(application)
+    const reply = join.reply(verdict)
+    expect(request.readReply(reply)).toEqual(verdict)
+    expect(requestToJoin(token, application).readReply(reply)).toBeNull()
+  })
+
+  test('refuses another cluster, another secret, a changed expiry and an expired token', () => {
+    const ask = (change: object, at = { secret, cluster }) =>
+      readJoinRequest(requestToJoin({ ...token, ...change }, application).text, at)
+    expect(ask({ cluster: 'ff'.repeat(8) })).toBe('other-cluster')
+    expect(ask({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toBe('wrong-token')
+    expect(ask({ expires: token.expires + 1 })).toBe('wrong-token')
+    vi.useFakeTimers({ now: token.expires * 1000 + 1 })
+    expect(ask({})).toBe('expired')
+  })
+
+  test('refuses a request whose public key was replaced', () => {
+    const [one, other] = [1, 2].map(() => JSON.parse(requestToJoin(token, application).text))
+    const forged = JSON.stringify({ ...one, publicKey: other.publicKey })
+    expect(readJoinRequest(forged, { secret, cluster })).toBe('wrong-token')
+  })
+
+  test('refuses requests and replies that are not ours', () => {
+    const empty = JSON.stringify({ cluster, expires: token.expires, publicKey: '', sealed: '' })
+    for (const junk of ['', 'null', '{}', empty]) {
+      expect(readJoinRequest(junk, { secret, cluster })).toMatch(/no-request|wrong-token/)
+      expect(requestToJoin(token, application).readReply(junk)).toBeNull()
+    }
+  })
+})
+
+describe('the next step of a node', () => {
+  const roster = [1, 2, 3, 4].map((number) => ({ number, id: `${number}`, host: `h${number}` }))
+  /** In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. */
+  function step(ensemble: string, number: number, coordinator: OwnNode['coordinator'], host = `h${number}`) {
+    const rows = ensemble.split(' ').map(([n, learns]) => {
+      return `server.${n}=h${n}:2881:3881:${learns ? 'observer' : 'participant'};h${n}:2181`
+    })
+    const node = { number, host, ports: DEFAULT_PORTS, coordinator }
+    const next = nextEnsembleStep(rowsIn(rows.join(',')) ?? [], roster, node)
+    return next?.type === 'promote' ? `promote ${next.learners.map((row) => row.number)}` : next?.type
+  }
+
+  test.each([
+    ['1', 2, 'none', 'add'],
+    ['1 2?', 2, 'none', 'start'],
+    ['1 2?', 2, 'member', undefined],
+    ['1 2? 3?', 2, 'member', 'promote 2,3'],
+    ['1 2 3?', 3, 'member', 'promote 3'],
+    ['1 2? 3?', 4, 'none', undefined],
+    ['1 2', 4, 'none', 'add'],
+    ['1 2', 3, 'member', 'retire'],
+    ['1 2', 3, 'removed', undefined],
+    ['1 2? 9?', 2, 'member', undefined],
+    ['1 2? 3? 9?', 3, 'member', 'promote 2,3'],
+  ] as const)(
+    'in the ensemble %s, node %i with the coordinator %s: %s',
+    (ensemble, number, role, expected) => {
+      expect(step(ensemble, number, role)).toBe(expected)
+    },
+  )
+
+  test('adds no coordinator at the address of another', () => {
+    expect(step('1 2', 4, 'none', 'h2')).toBeUndefined()
+  })
+})
