@@ -1,4 +1,4 @@
-import { closeSync, fdatasync, openSync, writeSync } from 'node:fs'
+import { fdatasync, openSync, writeSync } from 'node:fs'
 
 /**
  * An append-only file with group commit: one fdatasync covers all appends that arrived while the previous
@@ -14,7 +14,6 @@ export class GroupCommit {
   constructor(file: string, onDurable: (appended: number) => void) {
     this.#fd = openSync(file, 'w')
     this.#onDurable = onDurable
-    process.on('exit', () => closeSync(this.#fd))
   }
 
   append(bytes: Uint8Array): void {
