@@ -35,6 +35,8 @@ const PAUSE_MS = 100
 const MOVES_MAX = 20
 
 class SlotsMovedError extends Error {}
+/** No server of the cluster can do what was asked, so another try is useless. */
+class UnsupportedError extends Error {}
 
 interface TakeOptions {
   /** The header `authorization` for data servers that ask for one. */
@@ -143,7 +145,8 @@ async function copyChain(writer: BackupWriter, copy: Copy): Promise<ChainHead> {
       try {
         return await copyFrom(writer, server, copy)
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === 'ENOSPC') throw error
+        if (error instanceof UnsupportedError || (error as NodeJS.ErrnoException).code === 'ENOSPC')
+          throw error
         problem = `${server.name}: ${(error as Error).message.trim()}`
         told.onTrouble?.(`${chain} from ${problem}`)
         writer.rewind()
@@ -220,5 +223,5 @@ export async function askServer(
   if (response.statusCode === 200) return response
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) text += chunk
-  throw new Error(text)
+  throw response.statusCode === 501 ? new UnsupportedError(text.trim()) : new Error(text)
 }

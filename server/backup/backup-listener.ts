@@ -51,7 +51,7 @@ export function backupRoute(options: {
         400,
         `this server writes backups of format ${FORMAT}: use \`catenary backup\` of its version`,
       )
-    if (!supports(server.view.protocol, 'backup')) return refuse(400, unsupported('backup'))
+    if (!supports(server.view.protocol, 'backup')) return refuse(501, unsupported('backup'))
     const name = query.get('chain') ?? ''
     if (running >= BACKUPS_MAX) return refuse(503, `${running} backups are being taken here; try again later`)
     const unsure = await catchUp(server, asChainId(name))

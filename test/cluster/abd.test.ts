@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { builtEntry, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 
@@ -57,6 +58,9 @@ test(
           ['chain', 'reset', 'c0', '--to', other, '--yes'],
         ])
           expect(await errorsOf([...words, ...coordinator])).toMatch(/members .* never change/)
+        expect(await errorsOf(['backup', 'take', join(cluster.logDirectory, 'backup'), ...coordinator])).toBe(
+          'catenary: the replication protocol of this cluster does not support "backup"\n',
+        )
 
         // The empty member does not count towards a majority.
         await cluster.process(other).kill()
