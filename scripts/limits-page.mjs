@@ -41,6 +41,7 @@ const SECTIONS = {
   'All chains of a server together': [
     ['chain', 'retainedBytesMax', 'committed entries that stay in memory for successors and the changefeed'],
     ['server', 'OVERLAY_BYTES_MAX', 'changes that wait for the disk of the stores'],
+    ['server', 'LAG_BYTES', 'the growth of the log after which the records of an idle chain are moved'],
   ],
   'Each member of an ABD group (for comparison)': [
     ['replication/abd', 'MEMBERS_MAX', 'members of the group'],

@@ -97,6 +97,11 @@ export interface DataServerOptions {
   readonly programRunner?: ProgramRunner
   /** Interval of retries, heartbeats and expiry. Default: that of the protocol. */
   readonly tickMs?: number
+  /**
+   * A chain's old records are released or copied once the shared log has grown by this much after them.
+   * Default: 64 MiB.
+   */
+  readonly logLagBytes?: number | undefined
   /** Whether an idle server ticks less often. Default: true. */
   readonly rests?: boolean
   /** Returns the client addresses of the coordinators, for the status. Default: the status names none. */

@@ -95,7 +95,10 @@ export class DataServer implements ServerContext {
       onFailure: (error) => this.failStorage(error),
     })
     this.#wal = wal
-    this.log = new ChainLog(wal, writer)
+    this.log = new ChainLog(wal, writer, {
+      askFlush: (chain) => this.replicas.get(chain)?.store.setMeta({}),
+      lagBytes: options.logLagBytes,
+    })
     this.durability = new LogDurability(wal, options.fsync)
     this.replicas.restore(records)
   }

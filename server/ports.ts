@@ -95,10 +95,19 @@ export interface StoreEvents {
   onFailure(error: Error): void
 }
 
+/**
+ * A mark around the copy of a chain's records (see `ChainLog.copyForward`). `end` cancels the chain's records
+ * before the copy, and `abort` cancels the copy. Replicas never see these marks.
+ */
+export interface CopyMark {
+  readonly type: 'copy'
+  readonly step: 'begin' | 'end' | 'abort'
+}
+
 /** A record of the log, and the chain whose replica wrote it. */
 export interface StoredRecord {
   readonly chain: ChainId
-  readonly record: LogRecord
+  readonly record: LogRecord | CopyMark
   readonly walPosition: number
 }
 
@@ -109,6 +118,8 @@ export interface StoredRecord {
 export interface ServerWal {
   /** Every record up to here is durable, as the fsync policy defines it. */
   readonly durablePosition: number
+  /** Every record up to here is synced. With the policy `never`, it is only written. */
+  readonly syncedPosition: number
   readonly lastPosition: number
   /** The fsync policy that applies now. If absent, the log still has the policy that it was opened with. */
   readonly policy?: FsyncPolicy
@@ -129,7 +140,7 @@ export interface RecordWriter {
    */
   append(chain: ChainId, records: readonly LogRecord[]): number
   /** Appends a record that may be lost, so it causes no write and no fdatasync of its own. */
-  appendHint(chain: ChainId, record: LogRecord): void
+  appendHint(chain: ChainId, record: LogRecord | CopyMark): void
 }
 
 /** Sends the messages of an iteration. It may keep the arrays that it is given. */

@@ -69,6 +69,8 @@ export interface ClusterShape {
    * limit, a lagging replica needs a snapshot less often.
    */
   readonly retainedBytesMax: number
+  /** A chain may hold a server's log back by this many bytes. Default: as in production. */
+  readonly logLagBytes?: number
   /** The rate of reads at which a chain counts as busy, so that its head collects writes. */
   readonly busyReadsPerSecond: number
   /**

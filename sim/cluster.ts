@@ -302,6 +302,7 @@ export class SimCluster extends World {
         replication,
         tickMs: TICK_MS * pace,
         rests: this.shape.rests,
+        logLagBytes: this.shape.logLagBytes,
         limits: {
           ...CHAIN_LIMITS,
           delegationMs: this.shape.delegationMs,

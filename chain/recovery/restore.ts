@@ -68,6 +68,21 @@ export function restoreReplica(replica: Replica, records: Iterable<LogRecord>, o
   if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })
 }
 
+/**
+ * Returns the records from which `restoreReplica` rebuilds this replica, once its store is on the disk: the
+ * dirty entries. Returns null while an entry cannot be read, because only the log has its bytes.
+ */
+export function restateReplica({ log, store, unreadable }: Replica): LogRecord[] | null {
+  if (unreadable !== null || !samePosition(store.meta.applied, log.commit)) return null
+  const records: LogRecord[] = []
+  for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
+    const entry = log.entryAt(asSeq(seq))
+    if (entry === null) return null
+    records.push({ type: 'entry', entry })
+  }
+  return records
+}
+
 function replay(records: Iterable<LogRecord>): Replayed {
   const state: Replayed = { base: null, entries: [], commit: EMPTY, memberEpoch: NO_EPOCH, unreadable: null }
   for (const record of records) {

@@ -140,6 +140,11 @@ export class RaftStorage {
       this.#truncateMarks(truncateFrom)
       this.#append({ type: 'truncate', from: truncateFrom })
     }
+    this.#appendEntries(entries)
+    this.#writes.push({ write, position: this.#log.lastPosition })
+  }
+
+  #appendEntries(entries: readonly LogEntry[]): void {
     const [first] = entries
     if (first !== undefined) {
       const last = first.index + entries.length - 1
@@ -147,7 +152,6 @@ export class RaftStorage {
     }
     if (this.#log.appendEntries !== undefined) this.#log.appendEntries(entries)
     else for (const entry of entries) this.#append({ type: 'entry', entry })
-    this.#writes.push({ write, position: this.#log.lastPosition })
   }
 
   /** Records that the leader's snapshot, which is already on disk, has replaced the log. */
@@ -162,6 +166,17 @@ export class RaftStorage {
   compacted(meta: SnapshotMeta): void {
     this.#append({ type: 'compacted', meta })
     this.#dropUpTo(meta)
+  }
+
+  /**
+   * Appends the whole state again: the snapshot's position, term and vote, and the entries after the snapshot.
+   * The log must put these records in the place of all earlier ones, in one atomic step.
+   */
+  restate(meta: SnapshotMeta, entries: readonly LogEntry[]): void {
+    this.#marks = []
+    this.#append({ type: 'compacted', meta })
+    this.#append({ type: 'hard-state', hardState: this.#hardState })
+    this.#appendEntries(entries)
   }
 
   /**

@@ -1,6 +1,6 @@
 import { retainEntries } from '../../chain/commit.ts'
 import type { DeferredEvent, Holder, LogRecord, Outbox } from '../../chain/events.ts'
-import { restoreReplica } from '../../chain/recovery/restore.ts'
+import { restateReplica, restoreReplica } from '../../chain/recovery/restore.ts'
 import { isDamaged } from '../../chain/recovery/unreadable.ts'
 import type { Replica } from '../../chain/state.ts'
 import type { Addressee } from '../../protocol/chain-config.ts'
@@ -66,6 +66,10 @@ export abstract class OutboxHost extends BaseHost<ChainMessage, DeferredEvent> i
 
   restore(records: readonly LogRecord[]): void {
     restoreReplica(this.replica, records, this)
+  }
+
+  restate(): readonly LogRecord[] | null {
+    return restateReplica(this.replica)
   }
 
   tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {

@@ -243,10 +243,6 @@ export class Registers {
     this.#taken = this.#durable
     this.#summary = this.#storedSummary ?? EMPTY_SUMMARY
     if (!isWhole) this.clear()
-    // The shared log keeps these records until the store reports a flush. Cause one even if nothing has
-    // changed. Otherwise an idle replica would keep the log from being trimmed, however much the others
-    // write.
-    if (records.length > 0) this.#store.setMeta({})
   }
 
   #apply({ number, clears, writes: registers, summary }: Batch): void {

@@ -11,7 +11,13 @@ import type { ProgramRunner } from '../../chain/programs/programs.ts'
 import { RaftHost, type RaftUser } from '../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../coordinator/raft/entry.ts'
 import type { Proposal, RejectReason, Rng } from '../../coordinator/raft/events.ts'
-import { asMemberId, asProposalId, type MemberId, type ProposalId } from '../../coordinator/raft/ids.ts'
+import {
+  asLogIndex,
+  asMemberId,
+  asProposalId,
+  type MemberId,
+  type ProposalId,
+} from '../../coordinator/raft/ids.ts'
 import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../coordinator/raft/messages.ts'
 import { answerUnderLease } from '../../coordinator/raft/read-index.ts'
 import { retainEntries } from '../../coordinator/raft/snapshot.ts'
@@ -377,6 +383,15 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       if (meta.lastIndex > log.snapshot.lastIndex && log.termAt(meta.lastIndex) === meta.lastTerm)
         host.onCompacted(meta)
     })
+  }
+
+  restate(): readonly LogRecord[] | null {
+    const log = this.raft?.log
+    const storage = this.#recovered?.storage
+    if (log === undefined || storage === undefined || this.#log.isWaiting) return null
+    const { snapshot, last } = log
+    const entries = log.slice(asLogIndex(snapshot.lastIndex + 1), last)
+    return this.#log.capture(() => storage.restate(snapshot, entries))
   }
 
   #onStorageFailed(reason: string): void {

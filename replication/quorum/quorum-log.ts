@@ -94,6 +94,13 @@ export class QuorumLog implements RecordLog {
     for (const record of this.#replacing.shift() ?? []) this.#persist(record)
   }
 
+  /** Returns the records that `write` appends, instead of persisting them. */
+  capture(write: () => void): LogRecord[] {
+    this.#replacing.push([])
+    write()
+    return this.#replacing.pop() ?? []
+  }
+
   get isWaiting(): boolean {
     return this.#replacing.length > 0
   }

@@ -3,7 +3,14 @@ import { noPrograms } from '../../chain/programs/programs.ts'
 import { type ChainConfig, memberOf } from '../../protocol/chain-config.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { Failure } from '../../protocol/commands.ts'
-import { asMillis, type ChainId, type Incarnation, type Millis } from '../../protocol/ids.ts'
+import {
+  asMillis,
+  type ChainId,
+  type Epoch,
+  type Incarnation,
+  type Millis,
+  type Position,
+} from '../../protocol/ids.ts'
 import { UNNOTICED_SLEEP_MS } from '../../protocol/sleep-watch.ts'
 import type { HostedReplicaStatus, StoreFileStatus } from '../../protocol/status.ts'
 import { asError } from '../../runtime/as-error.ts'
@@ -142,7 +149,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const server = this.#server
     const { protocol, limits = {}, programRunner = noPrograms } = server.options
     const store = server.ports.openStore(chain, {
-      onFlushed: (applied, memberEpoch) => this.get(chain)?.onStoreFlushed(applied, memberEpoch),
+      onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
     })
     const hosted = protocol.makeHost({
@@ -158,6 +165,14 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     this.#tellLease(chain)
     if (!this.#alive) this.stepChain(chain, { type: 'session-lost' })
     return hosted
+  }
+
+  #onStoreFlushed(chain: ChainId, applied: Position, memberEpoch: Epoch): void {
+    const hosted = this.get(chain)
+    if (hosted === undefined) return
+    hosted.onStoreFlushed(applied, memberEpoch)
+    // A chain that has committed more in the meantime needs no copy, because its next flush releases records.
+    if (hosted.store.isAt(applied)) this.#server.log.copyForward(chain, () => hosted.restate?.() ?? null)
   }
 
   // Time and events.

@@ -115,6 +115,12 @@ export interface ReplicaHost {
   // The remaining members are optional. They let the server save work, or report more.
 
   /**
+   * Returns records that can replace all of this replica's records in the log, or null if that is not
+   * possible now. It is called when the store has all applied entries on the disk, and the replica still
+   * keeps the shared log from being trimmed. Absent if a flush of the store releases every record.
+   */
+  restate?(): readonly LogRecord[] | null
+  /**
    * Counts the writes that have got their final place in the order of writes, so that no later write can
    * overtake them. If the count grows during a `write` event, the server can submit the client's next
    * pipelined write without waiting for the reply. Absent if the protocol does not fix the order before it

@@ -1,25 +1,16 @@
 /** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
 import type { LogRecord } from '../../chain/events.ts'
 import { type ClusterOptions, DURABILITIES, type Durability } from '../../protocol/cluster.ts'
-import { entryBytes } from '../../protocol/entry.ts'
-import type { ChainId, Epoch, Position } from '../../protocol/ids.ts'
+import type { ChainId, Position } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
-import type { RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
+import type { CopyMark, RecordWriter, ServerWal, StoredRecord } from '../ports.ts'
+import { type LogPlace, NeededRecords, recordBytes } from './needed-records.ts'
 
-/**
- * After this many records of a chain, a *mark* is saved: the chain's seq and its position in the shared
- * write-ahead log. Once the chain's store has flushed that seq, the chain no longer needs the log before the
- * mark.
- */
-const MARK_EVERY = 1024
-/** An `encoded` record may hold many writes. It counts as one more record for each this many bytes. */
-const ENCODED_RECORD_BYTES = 1024
-
-interface Mark {
-  readonly seq: number
-  readonly walPosition: number
-}
+/** A chain holds the log back if the other chains have appended this much after a record that it needs. */
+const LAG_BYTES = 64 * 1024 * 1024
+/** Records are released in spans that are this many times smaller than that. */
+const SPANS_PER_LAG = 64
 
 /** The newest position of a chain that has become durable. */
 export interface Durable {
@@ -50,15 +41,7 @@ interface ChainTrack {
    * to ignore a sync from before the last such change.
    */
   rewrites: number
-  marks: Mark[]
-  sinceMark: number
-  lastSeq: number
-  flushedSeq: number
-  /**
-   * The newest `member` record, which says in which epoch the replica was a serving member. The log must keep
-   * that record until the store has the same epoch on the disk. After that, this field is null.
-   */
-  member: { readonly epoch: Epoch; readonly walPosition: number } | null
+  needed: NeededRecords
 }
 
 type Wanted = Exclude<LogRecord, { type: 'commit' }>
@@ -76,6 +59,10 @@ const RUN_BYTES_MAX = 256 * 1024
  * Writes the replicas' records to the log, reports what has become durable, and drops records that the stores
  * have flushed. A `commit` record is only a hint for recovery, so only a chain's last one in each event loop
  * iteration is written.
+ *
+ * The log is trimmed only at its front, so one chain that is idle or stuck could keep the records of all the
+ * others. If a chain holds the log back, its store is asked for a flush. If the chain needs old records even
+ * after that flush, they are copied to the end of the log.
  */
 export class ChainLog {
   readonly #wal: ServerWal
@@ -85,10 +72,23 @@ export class ChainLog {
   readonly #held = new Set<ChainId>()
   readonly #tracks = new Map<ChainId, ChainTrack>()
   readonly #commits = new ShortLivedMap<ChainId, Position>()
+  readonly #lagBytes: number
+  readonly #askFlush: (chain: ChainId) => void
+  /** The size of all records so far. Copies do not count, so that one copy never causes another. */
+  #bytes = 0
+  /** The position of the newest record that cancels earlier ones. Nothing is dropped until it is synced. */
+  #cancelledAt = 0
 
-  constructor(wal: ServerWal, writer: RecordWriter) {
+  /** @param options.askFlush - makes the store of a chain flush soon, even if nothing has changed. */
+  constructor(
+    wal: ServerWal,
+    writer: RecordWriter,
+    options: { readonly askFlush?: (chain: ChainId) => void; readonly lagBytes?: number | undefined } = {},
+  ) {
     this.#wal = wal
     this.#writer = writer
+    this.#askFlush = options.askFlush ?? (() => {})
+    this.#lagBytes = options.lagBytes ?? LAG_BYTES
   }
 
   /**
@@ -101,9 +101,10 @@ export class ChainLog {
       return
     }
     if (record.type === 'reset') this.#commits.delete(chain) // that commit point is in the discarded log
-    const bytes = record.type === 'entry' ? entryBytes(record.entry) : RUN_BYTES_MAX
+    const bytes = recordBytes(record)
     const run = this.#runs.at(-1)
-    if (run?.chain === chain && record.type === 'entry' && run.bytes < RUN_BYTES_MAX) {
+    const continues = run?.chain === chain && record.type === 'entry' && run.records[0]?.type === 'entry'
+    if (continues && run.bytes < RUN_BYTES_MAX) {
       run.records.push(record)
       run.bytes += bytes
     } else this.#runs.push({ chain, records: [record], bytes })
@@ -114,10 +115,16 @@ export class ChainLog {
    */
   write(): void {
     if (this.#runs.some(({ chain }) => !this.#held.has(chain))) {
-      for (const { chain, records } of this.#runs) {
+      for (const { chain, records, bytes } of this.#runs) {
+        const first = { walPosition: this.#wal.lastPosition + 1, atBytes: this.#bytes }
         const walPosition = this.#writer.append(chain, records)
+        const last = records.at(-1)
+        if (last === undefined) continue
         const track = this.#track(chain)
-        for (const record of records) note(track, record, walPosition)
+        track.needed.add(last, bytes, first)
+        this.#bytes += bytes
+        if (last.type === 'truncate' || last.type === 'reset') this.#cancelledAt = walPosition
+        if (last.type !== 'member') awaitDurable(track, last, walPosition)
       }
       this.#runs = []
       for (const track of this.#tracks.values()) track.open = null
@@ -143,6 +150,7 @@ export class ChainLog {
   /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */
   forget(chain: ChainId): void {
     this.#tracks.delete(chain)
+    this.#runs = this.#runs.filter((run) => run.chain !== chain)
   }
 
   /**
@@ -160,11 +168,7 @@ export class ChainLog {
         pending: [],
         open: null,
         rewrites: 0,
-        marks: [],
-        sinceMark: 0,
-        lastSeq: 0,
-        flushedSeq: 0,
-        member: null,
+        needed: new NeededRecords(this.#lagBytes / SPANS_PER_LAG),
       }
       this.#tracks.set(chain, track)
     }
@@ -195,57 +199,97 @@ export class ChainLog {
   /**
    * Called when the store of `chain` is on the disk up to `seq`, together with the epoch `memberEpoch`. It
    * drops the part of the shared log that no store needs any more.
-   *
-   * A `member` record with a newer epoch stays in the log. It proves that the replica was a serving member,
-   * and without that proof the replica could not restart the chain after all members have failed.
    */
   onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
-    const flushed = this.#track(chain)
-    flushed.flushedSeq = seq
-    if (flushed.member !== null && flushed.member.epoch <= memberEpoch) flushed.member = null
+    this.#track(chain).needed.release(seq, memberEpoch)
     let safe = this.#wal.lastPosition
-    for (const track of this.#tracks.values()) {
-      if (track.member !== null) safe = Math.min(safe, track.member.walPosition)
-      if (track.flushedSeq >= track.lastSeq) continue // the store has flushed all records of this chain
-      let marked = 0
-      while (track.marks[0] !== undefined && track.marks[0].seq <= track.flushedSeq) {
-        marked = track.marks[0].walPosition
-        if (track.marks[1] === undefined || track.marks[1].seq > track.flushedSeq) break
-        track.marks.shift()
-      }
-      safe = Math.min(safe, marked)
+    for (const [other, { needed }] of this.#tracks) {
+      safe = Math.min(safe, needed.oldest?.walPosition ?? safe)
+      if (other !== chain && this.#holdsBack(needed)) this.#askFlush(other)
     }
-    if (safe > 0) this.#wal.dropBefore(safe)
+    if (this.#wal.syncedPosition < this.#cancelledAt) return
+    this.#wal.dropBefore(safe)
   }
 
-  /** Sorts the records of the log by chain when the server starts, and remembers what they cover. */
+  /** The chain's own bytes count twice, so that a copy is never larger than what the others have appended. */
+  #holdsBack({ oldest, bytes }: NeededRecords): boolean {
+    return oldest !== null && this.#bytes - oldest.atBytes >= this.#lagBytes + 2 * bytes
+  }
+
+  /**
+   * Replaces all records of a chain by a copy at the end of the log, if the chain holds the log back. The
+   * copy causes no sync and no `durable` event. It counts only if it reaches the disk whole (see `collect`).
+   *
+   * @param restate - returns the records of the copy, or null if there can be none now.
+   */
+  copyForward(chain: ChainId, restate: () => readonly LogRecord[] | null): void {
+    const track = this.#track(chain)
+    if (!this.#holdsBack(track.needed) || track.needed.hasMember) return
+    if (this.#runs.some((run) => run.chain === chain)) return // they would follow the copy, which has them
+    const records = restate()
+    if (records === null) return
+    track.needed = new NeededRecords(this.#lagBytes / SPANS_PER_LAG)
+    this.#mark(chain, 'begin')
+    for (const record of records) {
+      this.#writer.appendHint(chain, record)
+      const place = { walPosition: this.#wal.lastPosition, atBytes: this.#bytes }
+      track.needed.add(record, recordBytes(record), place)
+    }
+    this.#mark(chain, 'end')
+  }
+
+  #mark(chain: ChainId, step: CopyMark['step']): void {
+    this.#writer.appendHint(chain, { type: 'copy', step })
+    this.#cancelledAt = this.#wal.lastPosition
+  }
+
+  /**
+   * Sorts the records of the log by chain when the server starts, and remembers what they cover. A whole copy
+   * replaces the chain's earlier records. A copy that a crash has cut off is ignored, and gets the mark
+   * `abort`, so that later starts can tell it from the records that follow it.
+   */
   collect(records: Iterable<StoredRecord>): Map<ChainId, LogRecord[]> {
-    const byChain = new Map<ChainId, LogRecord[]>()
+    const found = new Map<ChainId, (LogPlace & { readonly record: LogRecord })[]>()
+    /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
+    const copies = new Map<ChainId, number>()
     for (const { chain, record, walPosition } of records) {
-      const list = byChain.get(chain)
-      if (list === undefined) byChain.set(chain, [record])
-      else list.push(record)
-      const track = this.#track(chain)
-      if (record.type === 'entry') track.lastSeq = record.entry.seq
-      else if ('to' in record) track.lastSeq = record.to.seq
-      else if (record.type === 'member') track.member = { epoch: record.epoch, walPosition }
-      mark(track, record, walPosition)
+      const list = found.get(chain) ?? []
+      found.set(chain, list)
+      if (record.type !== 'copy') {
+        list.push({ record, walPosition, atBytes: this.#bytes })
+        this.#bytes += recordBytes(record)
+      } else if (record.step === 'begin') copies.set(chain, list.length)
+      else {
+        if (record.step === 'end') list.splice(0, copies.get(chain) ?? 0)
+        else list.length = copies.get(chain) ?? 0
+        copies.delete(chain)
+      }
+    }
+    for (const [chain, begin] of copies) {
+      found.get(chain)?.splice(begin)
+      this.#mark(chain, 'abort')
+    }
+    const byChain = new Map<ChainId, LogRecord[]>()
+    for (const [chain, list] of found) {
+      const { needed } = this.#track(chain)
+      for (const one of list) needed.add(one.record, recordBytes(one.record), one)
+      byChain.set(
+        chain,
+        list.map(({ record }) => record),
+      )
     }
     return byChain
   }
 }
 
-/** Records the log position of a record, so that it can be reported as durable and later be dropped. */
-function note(track: ChainTrack, record: Wanted, walPosition: number): void {
-  if (record.type === 'member') {
-    track.member = { epoch: record.epoch, walPosition }
-    return
-  }
+/** Remembers the log position of a chain's newest record, so that it can be reported as durable. */
+function awaitDurable(
+  track: ChainTrack,
+  record: Exclude<Wanted, { type: 'member' }>,
+  walPosition: number,
+): void {
   const position: Position = record.type === 'entry' ? record.entry : record.to
-  if (record.type === 'truncate' || record.type === 'reset') {
-    track.rewrites++
-    track.marks = track.marks.filter((mark) => mark.seq <= position.seq)
-  }
+  if (record.type === 'truncate' || record.type === 'reset') track.rewrites++
   if (track.open === null) {
     track.open = { walPosition, position, rewrites: track.rewrites }
     track.pending.push(track.open)
@@ -254,15 +298,6 @@ function note(track: ChainTrack, record: Wanted, walPosition: number): void {
     track.open.position = position
     track.open.rewrites = track.rewrites
   }
-  track.lastSeq = position.seq
-  mark(track, record, walPosition)
-}
-
-function mark(track: ChainTrack, record: LogRecord, walPosition: number): void {
-  track.sinceMark += record.type === 'encoded' ? 1 + record.payload.length / ENCODED_RECORD_BYTES : 1
-  if (track.sinceMark < MARK_EVERY) return
-  track.sinceMark = 0
-  track.marks.push({ seq: track.lastSeq, walPosition })
 }
 
 /** The log's fsync policy for each durability setting of the cluster. */

@@ -10,7 +10,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import { WalCorruptError } from '../../runtime/storage/wal/errors.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import type { Wal } from '../../runtime/storage/wal/wal.ts'
-import type { RecordWriter, StoredRecord } from '../ports.ts'
+import type { CopyMark, RecordWriter, StoredRecord } from '../ports.ts'
 
 /** A record of type `entry` holds one or more entries that a chain has appended in one iteration. */
 export const RECORD_TYPE = {
@@ -20,7 +20,10 @@ export const RECORD_TYPE = {
   commit: 4,
   member: 5,
   encoded: 6,
-} as const satisfies Record<LogRecord['type'], number>
+  copy: 7,
+} as const satisfies Record<StoredRecord['record']['type'], number>
+
+const COPY_STEPS = ['begin', 'end', 'abort'] as const
 
 /**
  * Appends records to a log on the disk. Entries that are appended together share one record, because each
@@ -62,7 +65,7 @@ export function recordHeader(chain: ChainId): Uint8Array {
 /**
  * Encodes a record's content. The log must copy the result at once, because the next call may overwrite it.
  */
-export function recordPayload(record: LogRecord): Uint8Array {
+export function recordPayload(record: LogRecord | CopyMark): Uint8Array {
   switch (record.type) {
     case 'entry':
       return encodeEntries([record.entry])
@@ -79,6 +82,8 @@ export function recordPayload(record: LogRecord): Uint8Array {
       bytes.set(record.payload, POSITION_BYTES)
       return bytes
     }
+    case 'copy':
+      return Uint8Array.of(COPY_STEPS.indexOf(record.step))
     default:
       return unreachable(record)
   }
@@ -108,7 +113,7 @@ export function* storedRecords({ type, payload: bytes, position }: WalRecord): G
   yield { chain, record, walPosition: position }
 }
 
-function decodeRecord(type: number, payload: Uint8Array): LogRecord | null {
+function decodeRecord(type: number, payload: Uint8Array): LogRecord | CopyMark | null {
   switch (type) {
     case RECORD_TYPE.truncate:
       return { type: 'truncate', to: decodePosition(payload) }
@@ -120,6 +125,10 @@ function decodeRecord(type: number, payload: Uint8Array): LogRecord | null {
       return { type: 'member', epoch: decodePosition(payload).epoch }
     case RECORD_TYPE.encoded:
       return { type: 'encoded', to: decodePosition(payload), payload: payload.slice(POSITION_BYTES) }
+    case RECORD_TYPE.copy: {
+      const step = COPY_STEPS[payload[0] ?? -1]
+      return step === undefined ? null : { type: 'copy', step }
+    }
     default:
       return null
   }

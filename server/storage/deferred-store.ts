@@ -9,7 +9,7 @@ import type {
 } from '../../chain/store/clean-store.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { type Entry, entryBytes } from '../../protocol/entry.ts'
-import type { Key, Millis, Position, SessionId } from '../../protocol/ids.ts'
+import { type Key, type Millis, type Position, type SessionId, samePosition } from '../../protocol/ids.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /**
@@ -87,6 +87,11 @@ export class DeferredStore implements DurableStore {
 
   get meta(): StoreMeta {
     return this.#current().meta
+  }
+
+  /** Whether no entry was applied after this position. It leaves the delayed entries delayed. */
+  isAt(position: Position): boolean {
+    return this.#entries.length === 0 && samePosition(this.#store.meta.applied, position)
   }
 
   expired(wallMs: Millis, limit: number, from?: Due): Due[] {

@@ -72,7 +72,7 @@ interface SimDataServerOptions {
    * that loses unsynced writes may lose committed entries.
    */
   readonly durability?: Durability
-  readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests'> & {
+  readonly settings?: Pick<DataServerOptions, 'limits' | 'tickMs' | 'rests' | 'logLagBytes'> & {
     readonly replication?: Replication
   }
   /**
@@ -227,6 +227,11 @@ export class SimDataServer {
 
   get memory(): SimMemory {
     return this.#memory
+  }
+
+  /** The records that the write-ahead log holds, oldest first. */
+  get logRecords(): readonly StoredRecord[] {
+    return this.#log.records
   }
 
   get name(): string {

@@ -2,7 +2,7 @@ import type { LogRecord } from '../../chain/events.ts'
 import type { ChainId, Position } from '../../protocol/ids.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { FsyncPolicy } from '../../runtime/storage/wal/wal.ts'
-import type { RecordWriter, ServerWal, StoredRecord, WalEvents } from '../../server/ports.ts'
+import type { CopyMark, RecordWriter, ServerWal, StoredRecord, WalEvents } from '../../server/ports.ts'
 import {
   RECORD_TYPE,
   recordHeader,
@@ -67,6 +67,10 @@ export class SimWal implements ServerWal, RecordWriter {
     return this.#policy === 'sync' ? this.#log.durablePosition : this.#written
   }
 
+  get syncedPosition(): number {
+    return this.#policy === 'never' ? this.#written : this.#log.durablePosition
+  }
+
   get lastPosition(): number {
     return this.#log.lastPosition
   }
@@ -79,11 +83,11 @@ export class SimWal implements ServerWal, RecordWriter {
     return this.#wanted
   }
 
-  appendHint(chain: ChainId, record: LogRecord): void {
+  appendHint(chain: ChainId, record: LogRecord | CopyMark): void {
     this.#store(chain, record)
   }
 
-  #store(chain: ChainId, record: LogRecord): number {
+  #store(chain: ChainId, record: LogRecord | CopyMark): number {
     const walPosition = this.#log.lastPosition + 1
     this.#log.append(this.#codec ? throughBytes(chain, record, walPosition) : { chain, record, walPosition })
     return walPosition
@@ -121,7 +125,7 @@ export class SimWal implements ServerWal, RecordWriter {
   }
 }
 
-function throughBytes(chain: ChainId, record: LogRecord, walPosition: number): StoredRecord {
+function throughBytes(chain: ChainId, record: LogRecord | CopyMark, walPosition: number): StoredRecord {
   const header = recordHeader(chain)
   const payload = recordPayload(record)
   const bytes = new Uint8Array(header.length + payload.length)
@@ -167,7 +171,7 @@ export class DurableIndex {
         held = new HeldEntries()
         this.#chains.set(next.chain, held)
       }
-      held.add(next.record)
+      if (next.record.type !== 'copy') held.add(next.record)
     }
     return this.#chains.get(chain)?.holds(position) ?? null
   }

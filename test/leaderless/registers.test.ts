@@ -52,18 +52,6 @@ test('the writes of an iteration share one record, and count as synced only when
   expect([registers.durable, registers.syncPointOf(KEY)]).toEqual([1, 2])
 })
 
-test('after a restart the store flushes even if it has every record, so that the log can be trimmed', () => {
-  const store = new ForgetfulStore()
-  const registers = new Registers(store)
-  registers.put(KEY, registerOf(1, 1))
-  const log = registers.takeRecords()
-  registers.onDurable(1)
-  store.seal()
-  store.flushSealed()
-  new Registers(store).restore(log)
-  expect(store.hasUnflushed).toBe(true)
-})
-
 interface Content {
   readonly keys: ReadonlyMap<Key, Register>
   readonly memberEpoch: number

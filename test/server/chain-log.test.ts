@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
+import type { LogRecord } from '../../chain/events.ts'
 import { asChainId, asEpoch, asSeq, type ChainId } from '../../protocol/ids.ts'
-import type { ServerWal } from '../../server/ports.ts'
+import type { ServerWal, StoredRecord } from '../../server/ports.ts'
 import { ChainLog } from '../../server/storage/chain-log.ts'
 
 /** A log in memory that records up to where it was truncated. */
@@ -9,12 +10,19 @@ class CountingWal implements ServerWal {
   durablePosition = 0
   /** All records before this position are deleted. */
   cut = 1
+  readonly records: StoredRecord[] = []
 
-  append(): number {
-    this.durablePosition = ++this.lastPosition
+  get syncedPosition(): number {
+    return this.durablePosition
+  }
+  append(chain: ChainId, records: readonly LogRecord[]): number {
+    for (const record of records) this.appendHint(chain, record)
+    this.durablePosition = this.lastPosition
     return this.lastPosition
   }
-  appendHint(): void {}
+  appendHint(chain: ChainId, record: StoredRecord['record']): void {
+    this.records.push({ chain, record, walPosition: ++this.lastPosition })
+  }
   write(): void {}
   writeHints(): void {}
   dropBefore(position: number): void {
@@ -69,4 +77,71 @@ test('a restart remembers which records a store may lack', () => {
   ])
   log.onStoreFlushed(A, 2, 1)
   expect(wal.cut).toBeLessThanOrEqual(6)
+})
+
+test('a snapshot cancels the record that a replica was a member, because its store will never have it', () => {
+  const reset = { type: 'reset', to: entry(5).entry } as const
+  const { wal, log } = written([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
+  log.onStoreFlushed(B, 5, 0)
+  log.onStoreFlushed(A, 1, 1)
+  expect(wal.cut).toBe(3)
+})
+
+test('records of a removed chain that were held back do not stay in the log', () => {
+  const { wal, log } = written()
+  log.hold(B)
+  log.append(B, entry(1))
+  log.forget(B)
+  for (const seq of [1, 2]) log.append(A, entry(seq))
+  log.write()
+  log.onStoreFlushed(A, 2, 1)
+  expect(wal.cut).toBe(wal.lastPosition)
+})
+
+/** Chain b has flushed its entry 1, and is stuck with the entries 2 and 3. Chain a writes on. */
+function copied() {
+  const wal = new CountingWal()
+  const asked: ChainId[] = []
+  const log = new ChainLog(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
+  for (const seq of [1, 2, 3]) log.append(B, entry(seq))
+  for (let seq = 1; seq <= 50; seq++) log.append(A, entry(seq))
+  log.write()
+  log.takeDurable(() => true)
+  log.onStoreFlushed(A, 50, 1)
+  expect(asked).toEqual([B])
+  log.onStoreFlushed(B, 1, 1)
+  log.copyForward(B, () => [entry(2), entry(3)])
+  return { wal, log }
+}
+
+test('the records of a stuck chain are dropped only when their copy is synced', () => {
+  const { wal, log } = copied()
+  log.onStoreFlushed(A, 50, 1)
+  expect(wal.cut).toBe(1)
+  log.append(A, entry(51))
+  log.write()
+  log.onStoreFlushed(A, 51, 1)
+  expect(wal.records[wal.cut - 1]).toMatchObject({ chain: B, record: entry(2) })
+  expect(log.takeDurable(() => true).map(([chain]) => chain)).toEqual([A])
+})
+
+test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy loses nothing', (lost) => {
+  const restart = (records: readonly StoredRecord[]) => {
+    const wal = new CountingWal()
+    wal.records.push(...records)
+    wal.lastPosition = records.at(-1)?.walPosition ?? 0
+    const log = new ChainLog(wal, wal)
+    return { wal, log, found: log.collect(records).get(B) }
+  }
+  const { records } = copied().wal
+  const kept = (lost === 0 ? [2, 3] : [1, 2, 3]).map(entry)
+  const { wal, log, found } = restart(records.slice(0, records.length - lost))
+  expect(found).toEqual(kept)
+
+  const next = wal.lastPosition
+  log.append(B, entry(4))
+  log.write()
+  expect(restart(wal.records).found).toEqual([...kept, entry(4)])
+  // The log may later be trimmed in the middle of the copy. No gap may appear.
+  expect(restart(wal.records.slice(next - 2)).found).toEqual(lost === 0 ? [entry(3), entry(4)] : [entry(4)])
 })

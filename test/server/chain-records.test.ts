@@ -10,6 +10,7 @@ import type { LogRecord } from '../../chain/events.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { openWal } from '../../runtime/storage/wal/wal.ts'
+import type { CopyMark } from '../../server/ports.ts'
 import { ChainLog } from '../../server/storage/chain-log.ts'
 import { recordWriter, storedRecords } from '../../server/storage/chain-records.ts'
 
@@ -57,7 +58,7 @@ describe('records', () => {
 
     const again = open()
     const stored = again.records.flatMap((record) => [...storedRecords(record)])
-    const shown = (chain: string, record: LogRecord) =>
+    const shown = (chain: string, record: LogRecord | CopyMark) =>
       record.type === 'entry'
         ? [chain, record.entry.seq, record.entry.writes[0]?.key, record.entry.writes[0]?.value?.length]
         : [chain, record]

@@ -108,6 +108,9 @@ export function portsWithoutDisk(onBug: (error: unknown) => void): DataServerPor
         get durablePosition() {
           return written
         },
+        get syncedPosition() {
+          return written
+        },
         get lastPosition() {
           return position
         },

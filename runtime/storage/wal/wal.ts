@@ -279,14 +279,15 @@ export class Wal {
   /** Resolves when everything appended so far is synced (`never`: written). Rejects if the disk fails. */
   flush(): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
-    if (this.#kept === this.#appended) return Promise.resolve()
+    if (this.syncedPosition === this.#appended) return Promise.resolve()
     return new Promise((resolve, reject) => {
       this.#waiters.push({ position: this.#appended, resolve, reject })
       this.#askSync()
     })
   }
 
-  get #kept(): number {
+  /** All records up to this position are synced (`never`: written). */
+  get syncedPosition(): number {
     return this.#policy === 'never' ? this.#written : this.#synced
   }
 
@@ -343,7 +344,7 @@ export class Wal {
   }
 
   #askSync(): void {
-    if (this.#kept === this.#appended) return
+    if (this.syncedPosition === this.#appended) return
     this.#syncAsked = true
     this.#schedule()
   }
@@ -500,7 +501,7 @@ export class Wal {
 
   #answerWaiters(): void {
     if (this.#failure !== null) return
-    while (this.#waiters[0] !== undefined && this.#waiters[0].position <= this.#kept)
+    while (this.#waiters[0] !== undefined && this.#waiters[0].position <= this.syncedPosition)
       this.#waiters.shift()?.resolve()
   }
 
