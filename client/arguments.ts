@@ -83,7 +83,8 @@ function toByteString(text: Bytes, what: string): string {
 /** @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
 export function toValue(value: Bytes): Uint8Array {
   if (typeof value !== 'string' && !isBytes(value)) {
-    throw badArgument(`a value is a string or a Uint8Array, not ${typeof value}`)
+    const help = typeof value === 'object' && value !== null ? '; `client.view` stores objects' : ''
+    throw badArgument(`a value is a string or a Uint8Array, not ${typeof value}${help}`)
   }
   const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value
   if (bytes.length <= VALUE_BYTES_MAX) return bytes

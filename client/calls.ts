@@ -12,6 +12,7 @@ import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
 import { bytesOfCommand } from '../protocol/message-bytes.ts'
 import { encodeProgram, type ProgramAnswer, programAnswerOf } from '../protocol/programs.ts'
 import { slotOf } from '../protocol/slots.ts'
+import { AbortableCalls } from './abortable-calls.ts'
 import {
   type Bytes,
   badArgument,
@@ -45,11 +46,13 @@ interface KeyAt {
  */
 export class Calls {
   readonly #engine: Engine
+  readonly #abortable: AbortableCalls
   readonly #timeoutMs: number
   readonly #policy: ReadPolicy
 
   constructor(options: { engine: Engine; timeoutMs: number; readPolicy: ReadPolicy }) {
     this.#engine = options.engine
+    this.#abortable = new AbortableCalls(options.engine)
     this.#timeoutMs = options.timeoutMs
     this.#policy = options.readPolicy
   }
@@ -69,7 +72,8 @@ export class Calls {
       else failed(other)
     }
     const { consistency = 'strong' } = options
-    const cached = consistency === 'strong' && keys.length === 1 ? this.#engine.cached(first) : null
+    const mayBeCached = consistency === 'strong' && keys.length === 1 && !options.signal?.aborted
+    const cached = mayBeCached ? this.#engine.cached(first) : null
     if (cached !== null) return check(cached)
     this.#submitRead({ type: 'slot', slot: slotOf(first) }, { type: 'get', keys }, options, check, failed)
   }
@@ -127,7 +131,7 @@ export class Calls {
     done: (result: OperationResult) => void,
     failed: Failed,
   ): void {
-    this.#engine.submit(
+    this.#abortable.submit(
       {
         type: 'read',
         id: this.#engine.newId(),
@@ -139,6 +143,7 @@ export class Calls {
         bytes: bytesOfCommand(command),
       },
       { done, failed },
+      options.signal,
     )
   }
 
@@ -168,7 +173,7 @@ export class Calls {
         if (refusal === null) resolve(outcome(result as WriteResult))
         else reject(refusal)
       }
-      this.#engine.submit(
+      this.#abortable.submit(
         {
           type: 'write',
           id: this.#engine.newId(),
@@ -179,6 +184,7 @@ export class Calls {
           bytes: bytesOfCommand(built),
         },
         { done, failed: reject },
+        options.signal,
       )
     })
   }
@@ -215,14 +221,16 @@ export class Calls {
   }
 
   status(server: ServerId, options: CallOptions): Promise<ServerStatus> {
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const operation = { type: 'status', id: this.#engine.newId(), server, bytes: 0 } as const
-      this.#engine.submit(
+      this.#abortable.submit(
         { ...operation, timeoutMs: this.timeoutOf(options) },
         {
           done: (result) => resolve(statusOf(server, result)),
-          failed: (error) => resolve({ server, status: null, error }),
+          failed: (error) =>
+            error.code === 'ABORTED' ? reject(error) : resolve({ server, status: null, error }),
         },
+        options.signal,
       )
     })
   }

@@ -151,7 +151,7 @@ export class ChangeFeed {
         return await feed.fill()
       } catch (error) {
         if (!(error instanceof StoreError) || ERRORS[error.code].retry === 'never') {
-          if (this.#feeds.includes(feed)) this.#error ??= error
+          if (!this.#closed && this.#feeds.includes(feed)) this.#error ??= error
           return
         }
         await this.#ports.pause()

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { CollectionType } from '../protocol/collections.ts'
 import type { WriteCommand } from '../protocol/commands.ts'
+import { checkSignal } from './abortable-calls.ts'
 import {
   type Bytes,
   badArgument,
@@ -19,6 +20,7 @@ import {
   toValue,
 } from './arguments.ts'
 import { Calls } from './calls.ts'
+import type { FeedPorts } from './chain-feed.ts'
 import { type ClientEvents, EventReporter } from './client-events.ts'
 import type { OperationResult, ReadPolicy } from './core/events.ts'
 import { traced } from './diagnostics.ts'
@@ -36,6 +38,7 @@ import type {
   ServerStatus,
   Transaction,
   TransactionOutcome,
+  UpdateOptions,
   WatchOptions,
   WriteOutcome,
 } from './options.ts'
@@ -45,7 +48,9 @@ import { scanAll } from './scan.ts'
 import { sleep } from './sleep.ts'
 import { ScanItem, type StoredValue } from './stored-value.ts'
 import { toTransaction } from './transaction.ts'
-import { Watch } from './watch.ts'
+import { type Updater, Updates } from './update.ts'
+import { View, type ViewOptions } from './view.ts'
+import { type Change, Watch } from './watch.ts'
 
 const NO_OPTIONS = {}
 const PAGE_SIZE = 256
@@ -67,6 +72,7 @@ const WATCH_PAUSE_MS = 100
  * - `OVERLOADED`: too many operations of this client wait for an answer (10,000, or 48 MiB), or the server
  *   was overloaded for the whole time. The outcome is definite: slow down, and try again.
  * - `TIMEOUT`, `CONNECTION_LOST`: no answer. A write may have happened, unless the outcome is definite.
+ * - `ABORTED`: the call's `signal` has aborted. A write that was already sent may have happened.
  * - `CLOSED`: `close` was called.
  *
  * It emits the events of `ClientEvents`.
@@ -74,6 +80,7 @@ const WATCH_PAUSE_MS = 100
 export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: Engine
   readonly #calls: Calls
+  readonly #updates: Updates
 
   /** Applications do not call this constructor. They get a client from `connect`. @internal */
   constructor(options: { engine: Engine; timeoutMs: number; readPolicy: ReadPolicy }) {
@@ -81,6 +88,7 @@ export class Client extends EventEmitter<ClientEvents> {
     options.engine.observer = new EventReporter(options.engine, this)
     this.#engine = options.engine
     this.#calls = new Calls(options)
+    this.#updates = new Updates(this, options.engine.loop.timers)
   }
 
   /**
@@ -147,6 +155,7 @@ export class Client extends EventEmitter<ClientEvents> {
     if (!Array.isArray(keys)) throw badArgument('getMany: the keys are an array')
     return traced('getMany', keys[0], async () => {
       checkFields('getMany', options, GET)
+      checkSignal('getMany', options.signal)
       return this.#calls.readMany(keys, options)
     })
   }
@@ -221,6 +230,38 @@ export class Client extends EventEmitter<ClientEvents> {
       command,
       outcomeOf,
     )
+  }
+
+  /**
+   * Replaces a value by a function of it, atomically. It reads the key, calls `updater`, and writes the
+   * result if the key still has the version that was read. Otherwise it tries again, with growing random
+   * pauses.
+   *
+   * The result of at most one call of `updater` is stored. But `updater` may be called several times, so it
+   * should have no side effects. This client's updates of one key run one after the other.
+   *
+   * @param updater - gets the value, or null if the key is absent. It returns the next value, null to delete
+   * the key, or `undefined` to leave it as it is. It may be async. If it throws, `update` throws the same.
+   * @param options.timeoutMs - limits the whole loop, including `updater`.
+   * @param options.expiresInMs - as for `put`, like `expiresAt`. Default: the key keeps its expiry.
+   * @returns the key's value after the update, or null if it is then absent. After `expiresInMs`, the value's
+   * `expiresAt` is an estimate by this machine's clock.
+   * @throws {StoreError} with the outcome `indefinite` if the last write may have happened, and otherwise
+   * `definite`. `TIMEOUT`: also if other writers kept winning. `BAD_ARGUMENT`: also if the cluster's
+   * replication protocol has no conditional writes.
+   *
+   * @example
+   * await client.update('tags', (tags) => JSON.stringify([...(tags?.json<string[]>() ?? []), 'new']))
+   */
+  update(
+    key: Bytes,
+    updater: Updater<StoredValue, Bytes | StoredValue>,
+    options: UpdateOptions = NO_OPTIONS,
+  ): Promise<StoredValue | null> {
+    return traced('update', key, async () => {
+      checkFields('update', options, REPLACE)
+      return this.#updates.run(key, updater, { ...options, timeoutMs: this.#calls.timeoutOf(options) })
+    })
   }
 
   /**
@@ -353,6 +394,23 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   /**
+   * Returns a typed view of the keys that begin with a prefix. The view takes and returns objects, and stores
+   * them as JSON or with another codec. This call sends no request.
+   *
+   * @example
+   * const users = client.view<{ name: string }>('user:')
+   * await users.put('42', { name: 'Ada' }) // the key is user:42
+   * console.log((await users.get('42'))?.name)
+   *
+   * @example
+   * import * as msgpackr from 'msgpackr'
+   * const events = client.view('event:', { codec: msgpackr })
+   */
+  view<Value = unknown>(prefix = '', options: ViewOptions<Value> = NO_OPTIONS): View<Value> {
+    return new View(prefix, options, { store: this, startWatch: this.#watch.bind(this) })
+  }
+
+  /**
    * Returns a handle for the hash stored under a key. This call sends no request.
    *
    * @example
@@ -435,7 +493,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * returned with its old or its new value.
    *
    * @example
-   * for await (const { key, value } of client.scan({ prefix: 'user:' })) console.log(key, value.length)
+   * for await (const item of client.scan({ prefix: 'user:' })) console.log(item.key, item.text())
    */
   async *scan(options: ScanOptions = NO_OPTIONS): AsyncGenerator<ScanItem, void, void> {
     checkFields('scan', options, SCAN)
@@ -452,7 +510,10 @@ export class Client extends EventEmitter<ClientEvents> {
         ),
       { timers: this.#engine.loop.timers, patienceMs: this.#calls.timeoutOf(options) },
     )
-    for await (const { key, value, committed } of scan) yield new ScanItem(key, value, committed)
+    for await (const { key, value, committed } of scan) {
+      checkSignal('scan', options.signal)
+      yield new ScanItem(key, value, committed)
+    }
   }
 
   /**
@@ -465,25 +526,35 @@ export class Client extends EventEmitter<ClientEvents> {
    * MiB of changes; a watcher that falls further behind ends with `POSITION_LOST`.
    *
    * @throws {StoreError} while it is iterated. `POSITION_LOST`: no replica keeps the changes since that
-   * position; forget what you know and begin again with `snapshot: true`. `CLOSED`: `close` was called. While
-   * servers cannot be reached, the watch waits.
+   * position; forget what you know and begin again with `snapshot: true`. `ABORTED`: `signal` has aborted.
+   * `CLOSED`: `close` was called. While servers cannot be reached, the watch waits.
    *
    * @example
    * const changes = client.watch('user:', { snapshot: true })
    * for await (const { key, seq, deleted, value } of changes) console.log(seq, key, deleted)
    */
   watch(prefix: Bytes = '', options: WatchOptions = NO_OPTIONS): Watch {
+    return this.#watch(prefix, options, (change) => change)
+  }
+
+  #watch<Item>(prefix: Bytes, options: WatchOptions, toItem: (change: Change) => Item): Watch<Item> {
     checkFields('watch', options, WATCH)
-    const { fromSeq, snapshot = false, readPolicy } = options
+    const { fromSeq, snapshot = false, readPolicy, signal } = options
+    checkSignal('watch', signal)
     if (snapshot && fromSeq !== undefined) throw badArgument('watch: use either fromSeq or snapshot')
     const from = toPrefix(prefix)
-    const how = readPolicy === undefined ? NO_OPTIONS : { readPolicy: toPolicy(readPolicy) }
+    // The watch's requests end with it. A request that waits for changes would keep the process alive.
+    const requests = new AbortController()
+    const how = {
+      signal: requests.signal,
+      ...(readPolicy !== undefined && { readPolicy: toPolicy(readPolicy) }),
+    }
     const starts = this.#engine.chains.map((chain) => ({
       chain,
       fromSeq: toFromSeq(fromSeq, chain),
       snapshot,
     }))
-    return new Watch(starts, {
+    const ports: Omit<FeedPorts, 'waitMs'> = {
       prefix: from,
       askChanges: (chain, command) => {
         const lastMove = this.#engine.lastMoveOf(chain)
@@ -496,7 +567,8 @@ export class Client extends EventEmitter<ClientEvents> {
       },
       readMembers: (key, type) => this.members(Buffer.from(key, 'latin1'), type, how),
       pause: () => sleep(this.#engine.loop.timers, WATCH_PAUSE_MS),
-    })
+    }
+    return new Watch(starts, ports, { toItem, signal, onClose: () => requests.abort() })
   }
 
   /**
@@ -520,5 +592,15 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   close(): Promise<void> {
     return this.#engine.close()
+  }
+
+  /**
+   * Closes the client at the end of the block of an `await using`.
+   *
+   * @example
+   * await using client = await connect()
+   */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }

@@ -7,6 +7,8 @@ import type { Address, Transport, TransportEvents } from '../protocol/transport.
 import type { Credentials } from '../transport/node-scram.ts'
 import { openClientTransport } from '../transport/open-client.ts'
 import type { TlsSource } from '../transport/tls-options.ts'
+import { unlessAborted } from './abort.ts'
+import { abortError, checkSignal } from './abortable-calls.ts'
 import { badArgument, toPolicy, toTimeout } from './arguments.ts'
 import { Client } from './client.ts'
 import type { ReadPolicy } from './core/events.ts'
@@ -87,6 +89,10 @@ export interface ConnectOptions {
   readonly cache?: boolean | Partial<CacheLimits>
   /** Changes the bounds and waiting times of the client. Few applications need that. */
   readonly limits?: Partial<ClientLimits>
+  /**
+   * Ends the attempt to connect with `ABORTED`. It has no effect on the client once `connect` has returned.
+   */
+  readonly signal?: AbortSignal | undefined
 }
 
 const CONNECT: Fields<ConnectOptions> = {
@@ -105,6 +111,7 @@ const CONNECT: Fields<ConnectOptions> = {
   exactlyOnce: ['boolean'],
   cache: ['boolean', 'object'],
   limits: ['object'],
+  signal: ['AbortSignal'],
 }
 
 const CLUSTER = 'catenary'
@@ -193,7 +200,8 @@ export async function connectOver(options: ConnectOptions, open: OpenTransport):
  * @internal
  */
 export async function startEngine(options: ConnectOptions, open = dialler(options)): Promise<Engine> {
-  const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits } = options
+  const { transport: kind = 'tcp', zone = null, exactlyOnce = true, limits, signal } = options
+  checkSignal('connect', signal)
   const connectTimeoutMs = toTimeout(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS)
   const addresses = kind === 'tcp' ? addressesOf(options.servers) : new Map<string, Address>()
   const bootstrap = kind === 'tcp' ? [...addresses.keys()] : options.servers.map(toServerName)
@@ -210,11 +218,20 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
     cache: toCacheLimits(options.cache ?? false),
   })
   const engine = new Engine({ state, bootstrap: addresses, loop: nodeLoop })
-  const transport = await open(engine.events)
+  const aborted = (by: AbortSignal) => abortError('connect', by)
+  const opening = Promise.resolve(open(engine.events))
+  const transport = await unlessAborted(opening, signal, aborted).catch((error: unknown) => {
+    opening.then((late) => late.close()).catch(() => {}) // the caller already gets an error
+    throw error
+  })
   const isDev = options.servers.every((server) => DEV_ADDRESSES.includes(server))
   try {
     const endsIfRefused = isDev && options.connectTimeoutMs === undefined
-    const isKnown = await engine.start(transport, connectTimeoutMs, { endsIfRefused })
+    const isKnown = await unlessAborted(
+      engine.start(transport, connectTimeoutMs, { endsIfRefused }),
+      signal,
+      aborted,
+    )
     if (isKnown && state.cache !== null && !state.routing.delegates)
       throw badArgument(`cache: ${unsupported('delegations')}`)
     if (isKnown) return engine

@@ -184,15 +184,22 @@ export class Engine implements ClientOutbox {
     return this.#sleep === null ? null : cachedAnswer(this.#state, key, this.#now(), this)
   }
 
-  submit(operation: Operation, waiter: Waiter): void {
+  submit(operation: Operation, waiter: Waiter, isAbortable = false): void {
     this.#waiters.set(operation.id, waiter)
-    step(this.#state, { type: 'submit', nowMs: this.#now(), operation }, this)
+    step(this.#state, { type: 'submit', nowMs: this.#now(), operation, isAbortable }, this)
     if (this.#ticker === null && this.#waiters.size > 0) this.#startTicking()
+  }
+
+  /** Fails operations that were submitted as abortable, unless they have ended. */
+  abort(ids: readonly RequestId[], reason: unknown): void {
+    step(this.#state, { type: 'abort', nowMs: this.#now(), ids, reason }, this)
   }
 
   async close(): Promise<void> {
     this.#batches.clear()
     step(this.#state, { type: 'close', nowMs: this.#now() }, this)
+    this.#whenReady?.ready(false)
+    this.#whenReady = null
     this.#slowTicker?.cancel()
     this.#ticker?.cancel()
     this.#ticker = null
@@ -212,6 +219,13 @@ export class Engine implements ClientOutbox {
     this.loop.nextIteration(() => {
       if (this.#isSendPlanned) this.#endIteration()
     })
+  }
+
+  unsend(to: string, call: number): boolean {
+    const batch = this.#batches.get(to) ?? []
+    const index = batch.findIndex((message) => message.call === call && message.type !== 'returned')
+    if (index >= 0) batch.splice(index, 1)
+    return index >= 0
   }
 
   setAddress(server: ServerId, address: Address | null): void {

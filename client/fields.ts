@@ -16,6 +16,7 @@ export type Kind =
   | 'array'
   | 'object'
   | 'null'
+  | 'AbortSignal'
 
 /**
  * Lists the kinds of value that each field may have. The compiler checks that every field of `Given` is
@@ -70,6 +71,8 @@ function kindOf(value: unknown): string {
   if (isBytes(value)) return 'bytes'
   if (Object.prototype.toString.call(value) === '[object Date]') return 'date'
   if (Array.isArray(value)) return 'array'
+  // A signal may come from another realm or a polyfill, so it is recognised by its shape.
+  if ('aborted' in value && 'addEventListener' in value) return 'AbortSignal'
   // A Map, a Set or a promise has no enumerable fields, so it would otherwise pass as an empty object.
   if (Symbol.iterator in value) return 'collection'
   return 'then' in value ? 'promise' : 'object'

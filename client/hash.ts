@@ -8,6 +8,7 @@ import {
   scanMembers,
 } from './key-commands.ts'
 import type { CallOptions, GetOptions } from './options.ts'
+import { asFieldValue, type FieldValue } from './value-formats.ts'
 
 /** Fields with their values: an object, a `Map`, or pairs. */
 export type HashFields = Readonly<Record<string, Bytes>> | Iterable<readonly [Bytes, Bytes]>
@@ -22,7 +23,8 @@ const FIELDS_ARE = 'the fields of a hash are an object, a Map, or pairs of a nam
  * whole hash.
  *
  * Reads are linearizable and answered by any replica, and each method is one atomic step. Values are Buffers:
- * `String(value)` is their text. A field name may have about 4000 bytes, minus the length of the key.
+ * `String(value)` is their text, and `value.json()` parses it. A field name may have about 4000 bytes, minus
+ * the length of the key.
  *
  * Every method may fail with a `StoreError`, as those of the client do. `WRONG_TYPE`: the key holds something
  * other than a hash.
@@ -42,8 +44,9 @@ export class Hash {
    * const name = await client.hash('user:42').get('name')
    * console.log(name === null ? 'nobody' : name.toString())
    */
-  async get(field: Bytes, options: GetOptions = NO_OPTIONS): Promise<Buffer | null> {
-    return (await this.#commands.read(['HGET', field], options)) as Buffer | null
+  async get(field: Bytes, options: GetOptions = NO_OPTIONS): Promise<FieldValue | null> {
+    const value = (await this.#commands.read(['HGET', field], options)) as Buffer | null
+    return value && asFieldValue(value)
   }
 
   /**
@@ -51,9 +54,9 @@ export class Hash {
    *
    * @throws {StoreError} `TOO_LARGE`: together they have more than 32 MiB.
    */
-  async getAll(options: GetOptions = NO_OPTIONS): Promise<Map<string, Buffer>> {
+  async getAll(options: GetOptions = NO_OPTIONS): Promise<Map<string, FieldValue>> {
     const fields = (await this.#commands.read(['HGETALL'], options)) as Map<Buffer, Buffer>
-    return new Map(Array.from(fields, ([field, value]) => [field.toString(), value]))
+    return new Map(Array.from(fields, ([field, value]) => [field.toString(), asFieldValue(value)]))
   }
 
   /** Tells whether there is such a field. */

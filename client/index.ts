@@ -1,4 +1,6 @@
 /** The names that applications import. */
+// This gives applications the types for `await using`, whatever their own `lib` is.
+/// <reference lib="esnext.disposable" preserve="true" />
 export type { ErrorCode } from '../protocol/errors.ts'
 export { ERRORS, StoreError } from '../protocol/errors.ts'
 export type { TlsOptions, TlsSource } from '../transport/tls-options.ts'
@@ -25,9 +27,13 @@ export type {
   TransactionCompare,
   TransactionOutcome,
   TransactionWrite,
+  UpdateOptions,
   WatchOptions,
   WriteOutcome,
 } from './options.ts'
 export type { ScriptValue } from './replies.ts'
 export type { ScanItem, StoredValue, ValueType } from './stored-value.ts'
+export type { Updater } from './update.ts'
+export type { FieldValue } from './value-formats.ts'
+export type { Codec, Entry, View, ViewChange, ViewOptions } from './view.ts'
 export type { Change, Watch } from './watch.ts'

@@ -1,12 +1,14 @@
 import { COLLECTIONS, type CollectionType } from '../protocol/collections.ts'
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
+import { checkSignal } from './abortable-calls.ts'
 import { type Bytes, badArgument, PAGE_SIZE_MAX } from './arguments.ts'
 import { traced } from './diagnostics.ts'
 import type { Fields } from './fields.ts'
 import { CALL, checkFields, GET } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
 import { ErrorReply, readReply } from './replies.ts'
+import { asFieldValue, type FieldValue } from './value-formats.ts'
 
 /**
  * Runs Redis commands atomically.
@@ -95,7 +97,7 @@ export interface Member {
    * The value of a hash's field, or the score of a sorted set's member. It is empty for the members of a
    * plain set.
    */
-  readonly value: Buffer
+  readonly value: FieldValue
 }
 
 const MEMBERS: Fields<MembersOptions> = { ...GET, pageSize: ['number'] }
@@ -105,7 +107,7 @@ const EMPTY = Buffer.alloc(0)
 const memberOf = (fieldBytes: Buffer, value: Buffer): Member => ({
   field: fieldBytes.toString(),
   fieldBytes,
-  value,
+  value: asFieldValue(value),
 })
 
 /** Yields the members of a collection. It reads page by page, as members are consumed. */
@@ -122,7 +124,10 @@ export async function* scanMembers(
     throw badArgument(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
   for (let cursor: string | null = '0'; cursor !== null; ) {
     const page: MembersPage = await PAGES[type](commands, { cursor, pageSize }, options)
-    yield* page.members
+    for (const member of page.members) {
+      checkSignal('members', options.signal)
+      yield member
+    }
     cursor = page.next
   }
 }

@@ -31,7 +31,7 @@ const CONDITION: Fields<ConditionOptions> = {
   ifVersion: ['number'],
 }
 
-export const CALL: Fields<CallOptions> = { timeoutMs: ['number'] }
+export const CALL: Fields<CallOptions> = { timeoutMs: ['number'], signal: ['AbortSignal'] }
 export const GET: Fields<GetOptions> = { ...CALL, consistency: ['string', 'object'], readPolicy: ['string'] }
 export const PUT: Fields<PutOptions> = { ...CALL, ...EXPIRY, ...CONDITION }
 export const REPLACE: Fields<CallOptions & ExpiryOptions> = { ...CALL, ...EXPIRY }
@@ -42,6 +42,7 @@ export const WATCH: Fields<WatchOptions> = {
   fromSeq: ['number', 'object'],
   snapshot: ['boolean'],
   readPolicy: ['string'],
+  signal: ['AbortSignal'],
 }
 
 export const TRANSACTION: Fields<Transaction> = { compare: ['array'], read: ['array'], write: ['array'] }

@@ -7,6 +7,11 @@ import type { StoredValue } from './stored-value.ts'
 export interface CallOptions {
   /** Timeout of this call. Default: the `timeoutMs` given to `connect`. */
   readonly timeoutMs?: number
+  /**
+   * Ends the call at once with the error `ABORTED`. If the signal has aborted already, nothing is sent. An
+   * aborted write is never sent again. Its outcome is indefinite if it had been sent, and otherwise definite.
+   */
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface GetOptions extends CallOptions {
@@ -17,6 +22,12 @@ export interface GetOptions extends CallOptions {
 }
 
 export interface PutOptions extends CallOptions, ExpiryOptions, ConditionOptions {}
+
+/**
+ * The options of `update`. `timeoutMs` limits the whole loop. Unlike `put`, an update keeps the key's expiry
+ * by default; `keepExpiry: false` removes it.
+ */
+export interface UpdateOptions extends CallOptions, ExpiryOptions {}
 
 export interface DeleteOptions extends CallOptions {
   /** Deletes the key only if it has this version. */
@@ -46,16 +57,18 @@ export interface WatchOptions {
   readonly snapshot?: boolean
   /** Which replica is asked. Default: the `readPolicy` given to `connect`. */
   readonly readPolicy?: ReadPolicy
+  /** Ends the watch. Its iteration then fails with `ABORTED`. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /**
  * The result of a conditional write. `version` is 0 if nothing had to be written, as when an absent key is
  * deleted.
  */
-export type WriteOutcome =
+export type WriteOutcome<Current = StoredValue> =
   | { readonly applied: true; readonly version: number }
   /** The condition did not hold. `current` is the key's value, or null if the key is absent. */
-  | { readonly applied: false; readonly current: StoredValue | null }
+  | { readonly applied: false; readonly current: Current | null }
 
 /** A condition of a transaction. Give exactly one of `ifValue`, `ifVersion`, `ifAbsent` and `ifPresent`. */
 export interface TransactionCompare extends ConditionOptions {

@@ -1,13 +1,17 @@
 import { type CollectionType, rootOf } from '../protocol/collections.ts'
 import type { Versioned } from '../protocol/commands.ts'
 import { DATE_MS_MAX } from '../protocol/limits.ts'
+import { bufferOf, checkPlain, decoded, parseJson, printAsJson, printable } from './value-formats.ts'
 
 const EMPTY = new Uint8Array()
 
 /** The type of a value: a plain one, a hash (`client.hash`), or another collection. */
 export type ValueType = 'string' | CollectionType
 
-/** A value as it was stored under a key. */
+/**
+ * A value as it was stored under a key. `String(value)` is its text. `console.log` and `JSON.stringify` show
+ * the text with the version.
+ */
 export class StoredValue {
   readonly type: ValueType
   /** The bytes of the value. The caller may keep or modify them. Empty if the key holds a collection. */
@@ -33,8 +37,40 @@ export class StoredValue {
 
   /** The bytes read as UTF-8. */
   text(): string {
-    const { buffer, byteOffset, byteLength } = this.value
-    return Buffer.from(buffer, byteOffset, byteLength).toString('utf8')
+    return bufferOf(this.value).toString()
+  }
+
+  /**
+   * Parses the value as JSON. Each call returns a new object. Nothing checks that it has the type `Value`.
+   *
+   * @throws {StoreError} `UNDECODABLE`: the value is not JSON. `WRONG_TYPE`: a scan has found a collection.
+   *
+   * @example
+   * const user = (await client.get('user:42'))?.json<{ name: string }>()
+   */
+  json<Value = unknown>(): Value {
+    const key = this instanceof ScanItem ? this.key : null
+    checkPlain(key, this.type)
+    return decoded(key, () => parseJson(this.value))
+  }
+
+  /** Returns the text of the value, or the type of a collection, as in `[hash]`. */
+  toString(): string {
+    return this.type === 'string' ? this.text() : `[${this.type}]`
+  }
+
+  /**
+   * Describes the value for `JSON.stringify`. Bytes that are not UTF-8 appear as `base64` instead of `value`.
+   * Fields that have their usual values are left out.
+   */
+  toJSON(): object {
+    const { type, version, expiresAt, committed } = this
+    return {
+      ...(type === 'string' ? printable(this.value) : { type }),
+      version,
+      ...(expiresAt !== null && { expiresAt }),
+      ...(!committed && { committed }),
+    }
   }
 
   /** When the head of the chain deletes the key; null: never. */
@@ -42,6 +78,8 @@ export class StoredValue {
     return expiryDate(this.#expiresAtWallMs)
   }
 }
+
+printAsJson(StoredValue.prototype)
 
 /** Converts an expiry time to a `Date`, or to null if the key never expires. */
 export const expiryDate = (atWallMs: number): Date | null =>
@@ -63,5 +101,10 @@ export class ScanItem extends StoredValue {
   /** The key as raw bytes, for keys that are not valid UTF-8. */
   get keyBytes(): Uint8Array {
     return Uint8Array.from(this.#keyBytes, (byte) => byte.charCodeAt(0))
+  }
+
+  /** Describes the item for `JSON.stringify`, with its key. */
+  override toJSON(): object {
+    return { key: this.key, ...super.toJSON() }
   }
 }

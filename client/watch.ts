@@ -1,9 +1,12 @@
 /** Implements `client.watch`: a stream of the committed changes of keys. */
 import { isRoot } from '../protocol/collections.ts'
 import { asMillis } from '../protocol/ids.ts'
+import { onAbort } from './abort.ts'
+import { abortError } from './abortable-calls.ts'
 import type { FeedItem, FeedPorts, FeedStart } from './chain-feed.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
+import { bufferOf, checkPlain, decoded, parseJson, printAsJson, printable } from './value-formats.ts'
 
 /**
  * How long a replica may hold a watch's request while its chain has no changes (long polling). If there is
@@ -84,8 +87,41 @@ export class Change {
 
   /** The value read as UTF-8, or an empty string after a delete. */
   text(): string {
-    const { buffer, byteOffset, byteLength } = this.value ?? new Uint8Array()
-    return Buffer.from(buffer, byteOffset, byteLength).toString('utf8')
+    return bufferOf(this.value ?? EMPTY).toString()
+  }
+
+  /**
+   * Parses the value as JSON. Returns null after a delete.
+   *
+   * @throws {StoreError} `UNDECODABLE`: the value is not JSON. `WRONG_TYPE`: the change is one of a whole
+   * collection, and not of a field.
+   */
+  json<Value = unknown>(): Value | null {
+    const { key, field, type, value } = this
+    if (value === null) return null
+    if (field === null) checkPlain(key, type)
+    return decoded(key, () => parseJson(value))
+  }
+
+  /** Returns the text of the value, as `text` does. */
+  toString(): string {
+    return this.text()
+  }
+
+  /** Describes the change for `JSON.stringify`, in the way of `StoredValue.toJSON`. */
+  toJSON(): object {
+    const { key, field, type, value, chain, seq, epoch, expiresAt, snapshot } = this
+    return {
+      key,
+      ...(type !== null && type !== 'string' && { type }),
+      ...(field !== null && { field }),
+      ...(value === null ? { deleted: true } : printable(value)),
+      chain,
+      seq,
+      epoch,
+      ...(expiresAt !== null && { expiresAt }),
+      ...(snapshot && { snapshot }),
+    }
   }
 
   /** When the head of the chain will delete the key; null: never. */
@@ -94,13 +130,37 @@ export class Change {
   }
 }
 
-/** The result of `watch`: an async iterable without an end. Leaving a `for await` loop closes it. */
-export class Watch implements AsyncIterableIterator<Change, void, void> {
-  readonly #feed: ChangeFeed
+printAsJson(Change.prototype)
 
-  /** Applications do not call this constructor. They call `client.watch`. @internal */
-  constructor(starts: readonly FeedStart[], ports: Omit<FeedPorts, 'waitMs'>) {
+/**
+ * The result of `watch`: an async iterable without an end. Leaving a `for await` loop closes it, and so does
+ * leaving the block of an `await using`.
+ */
+export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, void> {
+  readonly #feed: ChangeFeed
+  readonly #toItem: (change: Change) => Item
+  readonly #onClose: () => void
+  readonly #stopListening: () => void
+  #abortError: Error | null = null
+
+  /** Applications do not call this constructor. They call `client.watch`. */
+  constructor(
+    starts: readonly FeedStart[],
+    ports: Omit<FeedPorts, 'waitMs'>,
+    options: {
+      readonly toItem?: (change: Change) => Item
+      readonly signal?: AbortSignal | undefined
+      readonly onClose?: () => void
+    } = {},
+  ) {
+    const { toItem = (change) => change as Item, signal, onClose = () => {} } = options
     this.#feed = new ChangeFeed(starts, { waitMs: WAIT_MS, ...ports })
+    this.#toItem = toItem
+    this.#onClose = onClose
+    this.#stopListening = onAbort(signal, (aborted) => {
+      this.#abortError = abortError('watch', aborted)
+      this.close()
+    })
   }
 
   /**
@@ -110,8 +170,9 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
    * const watch = client.watch('user:')
    * await watch.ready()
    */
-  ready(): Promise<void> {
-    return this.#feed.ready()
+  async ready(): Promise<void> {
+    await this.#feed.ready()
+    if (this.#abortError !== null) throw this.#abortError
   }
 
   /**
@@ -126,13 +187,20 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
   }
 
   /**
-   * Waits for the next change. A `for await` loop calls it.
+   * Waits for the next change. A `for await` loop calls it. An error ends the watch.
    *
    * @throws {StoreError} as `client.watch` describes.
    */
-  async next(): Promise<IteratorResult<Change, void>> {
-    const item = await this.#feed.next()
-    return item === null ? { value: undefined, done: true } : { value: new Change(item), done: false }
+  async next(): Promise<IteratorResult<Item, void>> {
+    try {
+      const item = await this.#feed.next()
+      if (this.#abortError !== null) throw this.#abortError
+      if (item === null) return { value: undefined, done: true }
+      return { value: this.#toItem(new Change(item)), done: false }
+    } catch (error) {
+      this.close()
+      throw error
+    }
   }
 
   /**
@@ -146,21 +214,34 @@ export class Watch implements AsyncIterableIterator<Change, void, void> {
    * for (let page = await watch.nextPage(); page.length > 0; page = await watch.nextPage())
    *   await index(page, watch.positions)
    */
-  async nextPage(): Promise<Change[]> {
-    const page: Change[] = []
-    for (let item = await this.#feed.next(); item !== null; item = this.#feed.take())
-      page.push(new Change(item))
-    this.#feed.markHandled()
-    return page
+  async nextPage(): Promise<Item[]> {
+    try {
+      const page: Item[] = []
+      for (let item = await this.#feed.next(); item !== null; item = this.#feed.take())
+        page.push(this.#toItem(new Change(item)))
+      if (this.#abortError !== null) throw this.#abortError
+      this.#feed.markHandled()
+      return page
+    } catch (error) {
+      this.close()
+      throw error
+    }
   }
 
   /** Ends the watch. A pending `next` resolves as done. */
   close(): void {
     this.#feed.close()
+    this.#stopListening()
+    this.#onClose()
+  }
+
+  /** Ends the watch at the end of the block of an `await using`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 
   /** Ends the watch. A `for await` loop calls it when it is left. */
-  async return(): Promise<IteratorResult<Change, void>> {
+  async return(): Promise<IteratorResult<Item, void>> {
     this.close()
     return { value: undefined, done: true }
   }

@@ -16,6 +16,8 @@ export const ERRORS = {
    * The key holds a collection, such as a hash, and the command needs a plain value, or the other way round.
    */
   WRONG_TYPE: { outcome: 'definite', retry: 'never' },
+  /** A stored value is not JSON, or a view's codec cannot decode it. */
+  UNDECODABLE: { outcome: 'definite', retry: 'never' },
   /** A script ended with an error. What it had written before that stays, as in Redis. */
   SCRIPT_FAILED: { outcome: 'indefinite', retry: 'never' },
   CROSS_CHAIN: { outcome: 'definite', retry: 'never' },
@@ -43,6 +45,11 @@ export const ERRORS = {
   TIMEOUT: { outcome: 'indefinite', retry: 'if-idempotent' },
   CONNECTION_LOST: { outcome: 'indefinite', retry: 'if-idempotent' },
   CLOSED: { outcome: 'definite', retry: 'never' },
+  /**
+   * The call's signal has aborted. A write that was already sent is indefinite. As in Node.js, the error's
+   * `name` is `AbortError`, and its `cause` is the signal's reason.
+   */
+  ABORTED: { outcome: 'definite', retry: 'never' },
 } as const satisfies Record<string, { outcome: 'definite' | 'indefinite'; retry: string }>
 
 /** The code of a `StoreError`, such as `TIMEOUT`. docs/ERRORS.md explains each code. */
@@ -70,7 +77,7 @@ export class StoreError extends Error {
     options?: { cause?: unknown; outcome?: 'definite' | 'indefinite' },
   ) {
     super(message, options?.cause === undefined ? undefined : { cause: options.cause })
-    this.name = 'StoreError'
+    this.name = code === 'ABORTED' ? 'AbortError' : 'StoreError'
     this.code = code
     this.outcome = options?.outcome ?? ERRORS[code].outcome
   }

@@ -1,3 +1,5 @@
+// This gives applications the types for `await using`, whatever their own `lib` is.
+/// <reference lib="esnext.disposable" preserve="true" />
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import type { SessionPlatform } from './platform.ts'
@@ -42,13 +44,22 @@ export interface Identification {
  */
 export type CoordinatorState = 'connecting' | 'connected' | 'disconnected' | 'expired' | 'closed'
 
+/** The options that every request takes. */
+export interface CallOptions {
+  /**
+   * Ends the call at once with the error `ABORTED`. A request that still waits for a connection is never
+   * sent. One that was sent may take effect, so its outcome is indefinite. An aborted call sets no watch.
+   */
+  readonly signal?: AbortSignal | undefined
+}
+
 /** Tells what has happened to a watched znode. It carries no data: read the znode again. */
 export interface WatchEvent {
   readonly type: 'created' | 'deleted' | 'data-changed' | 'children-changed'
   readonly path: string
 }
 export type WatchCallback = (event: WatchEvent) => void
-export interface WatchOption {
+export interface WatchOption extends CallOptions {
   /**
    * A one-shot watch: a callback that is called once, at the next change of the data that this read returns.
    * It is called even if the change happens while the client is disconnected. It is never called if the
@@ -57,7 +68,7 @@ export interface WatchOption {
   readonly watch?: WatchCallback
 }
 
-export interface AddWatchOptions {
+export interface AddWatchOptions extends CallOptions {
   /** Whether to watch the znode and everything below it. Default: the znode and the list of its children. */
   readonly recursive?: boolean
 }
@@ -157,18 +168,18 @@ export interface CoordinatorClient {
    * @returns its path, with the number if `sequential`.
    * @throws {CoordinatorError} `NODE_EXISTS`, `NO_NODE` (no parent), `NO_CHILDREN_FOR_EPHEMERALS`.
    */
-  create(path: string, data: ZnodeData, options?: CreateOptions): Promise<string>
+  create(path: string, data: ZnodeData, options?: CreateOptions & CallOptions): Promise<string>
   /**
    * Creates the missing znodes of a path, as persistent znodes without data. Existing znodes are not changed.
    */
-  ensurePath(path: string): Promise<void>
+  ensurePath(path: string, options?: CallOptions): Promise<void>
   /**
    * Deletes a znode without children.
    *
    * @param version - the dataVersion that it must have; -1, the default, is any.
    * @throws {CoordinatorError} `NO_NODE`, `BAD_VERSION`, `NOT_EMPTY`.
    */
-  delete(path: string, version?: number): Promise<void>
+  delete(path: string, version?: number, options?: CallOptions): Promise<void>
   /**
    * Checks whether a znode exists.
    *
@@ -189,7 +200,7 @@ export interface CoordinatorClient {
    * @param version - the dataVersion that it must have; -1, the default, is any.
    * @throws {CoordinatorError} `NO_NODE`, `BAD_VERSION`.
    */
-  setData(path: string, data: ZnodeData, version?: number): Promise<Stat>
+  setData(path: string, data: ZnodeData, version?: number, options?: CallOptions): Promise<Stat>
   /**
    * Returns the names of a znode's children.
    *
@@ -209,25 +220,25 @@ export interface CoordinatorClient {
    * @throws {CoordinatorError} `NO_AUTH`, `BAD_VERSION`, `BAD_ARGUMENTS`, `RECONFIG_IN_PROGRESS`,
    * `NEW_CONFIG_NO_QUORUM`.
    */
-  reconfig(change: Reconfiguration): Promise<Znode>
+  reconfig(change: Reconfiguration, options?: CallOptions): Promise<Znode>
   /**
    * Resolves when the coordinator that we are connected to has every write that was acknowledged to any
    * client before this call. A read after it sees those writes.
    */
-  sync(path?: string): Promise<void>
+  sync(path?: string, options?: CallOptions): Promise<void>
   /**
    * Carries out all steps or none.
    *
    * @throws {CoordinatorError} with the code of the step that failed and its position in `index`.
    */
-  multi(steps: readonly MultiStep[]): Promise<readonly MultiStepResult[]>
+  multi(steps: readonly MultiStep[], options?: CallOptions): Promise<readonly MultiStepResult[]>
 
   /**
    * Reads a znode's ACL. Without the ADMIN permission, digests are returned as `user:x`.
    *
    * @throws {CoordinatorError} `NO_NODE`; `NO_AUTH` if the client has neither READ nor ADMIN.
    */
-  getAcl(path: string): Promise<ZnodeAcl>
+  getAcl(path: string, options?: CallOptions): Promise<ZnodeAcl>
   /**
    * Replaces the access list. Watches are not called.
    *
@@ -237,7 +248,7 @@ export interface CoordinatorClient {
    * await zk.addAuth('digest', 'ann:secret')
    * await zk.setAcl('/app', [{ perms: 31, id: { scheme: 'auth', id: '' } }]) // for ann alone
    */
-  setAcl(path: string, acl: readonly Acl[], version?: number): Promise<Stat>
+  setAcl(path: string, acl: readonly Acl[], version?: number, options?: CallOptions): Promise<Stat>
   /**
    * Authenticates all further requests, on this connection and on later ones: `addAuth('digest',
    * 'user:password')`. Waits without a timeout until a member answers.
@@ -246,11 +257,11 @@ export interface CoordinatorClient {
    */
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void>
   /** The identities of this session. Needs Apache ZooKeeper 3.7 or our coordinators. */
-  whoAmI(): Promise<readonly Identity[]>
+  whoAmI(options?: CallOptions): Promise<readonly Identity[]>
   /** Paths of this session's ephemeral znodes that begin with `prefix`. Default: all. */
-  getEphemerals(prefix?: string): Promise<readonly string[]>
+  getEphemerals(prefix?: string, options?: CallOptions): Promise<readonly string[]>
   /** Counts the znodes below this one, at any depth. @throws {CoordinatorError} `NO_NODE`, `NO_AUTH`. */
-  getAllChildrenNumber(path: string): Promise<number>
+  getAllChildrenNumber(path: string, options?: CallOptions): Promise<number>
 
   /**
    * Calls `deliver` with the znode now and after every change, or with null if there is no such znode. If
@@ -294,4 +305,6 @@ export interface CoordinatorClient {
    * ephemeral znodes. Resolves in any case.
    */
   close(): Promise<void>
+  /** Closes the client at the end of the block of an `await using`. */
+  [Symbol.asyncDispose](): Promise<void>
 }

@@ -7,6 +7,7 @@ import { coordinatorOver } from './session-client.ts'
 export type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 export type {
   AddWatchOptions,
+  CallOptions,
   CoordinatorClient,
   CoordinatorOptions,
   CoordinatorState,

@@ -45,6 +45,11 @@ const COORDINATOR_ERRORS = {
   CONNECTION_LOSS: { zk: 'ConnectionLoss', outcome: 'indefinite' },
   /** `close` was called. If the request was already waiting for its reply, `outcome` is indefinite. */
   CLOSED: { zk: null, outcome: 'definite' },
+  /**
+   * The call's signal has aborted. If the request was already waiting for its reply, `outcome` is indefinite.
+   * The error's `name` is `AbortError`, and its `cause` is the signal's reason.
+   */
+  ABORTED: { zk: null, outcome: 'definite' },
   /** The server has sent an error code that is not in this table. The message names that code. */
   SERVER_ERROR: { zk: null, outcome: 'indefinite' },
 } as const satisfies Record<string, ErrorRow>
@@ -73,7 +78,7 @@ export class CoordinatorError extends Error {
     options: { outcome?: 'definite' | 'indefinite'; index?: number; cause?: unknown } = {},
   ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
-    this.name = 'CoordinatorError'
+    this.name = code === 'ABORTED' ? 'AbortError' : 'CoordinatorError'
     this.code = code
     this.outcome = options.outcome ?? COORDINATOR_ERRORS[code].outcome
     this.index = options.index ?? null
@@ -87,6 +92,10 @@ export function errorOf(number: number, what: string, index?: number): Coordinat
   const code = codeByNumber.get(number) ?? 'SERVER_ERROR'
   return new CoordinatorError(code, `${what}: ${zkErrorName(number)}`, index === undefined ? {} : { index })
 }
+
+/** Creates the error of a call whose signal has aborted. */
+export const abortErrorOf = (what: string, signal: AbortSignal, outcome: 'definite' | 'indefinite') =>
+  new CoordinatorError('ABORTED', `${what}: the call was aborted`, { outcome, cause: signal.reason })
 
 /** Whether an error has one of these codes, as in `isCoordinatorError(error, 'NO_NODE', 'BAD_VERSION')`. */
 export const isCoordinatorError = (

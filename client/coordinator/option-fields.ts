@@ -2,6 +2,7 @@
 import { BYTES, type Fields, mismatchOf } from '../fields.ts'
 import type {
   AddWatchOptions,
+  CallOptions,
   CoordinatorOptions,
   CreateOptions,
   Identification,
@@ -31,6 +32,7 @@ export const COORDINATOR: Fields<CoordinatorOptions> = {
   tls: ['object', 'function'],
 }
 export const LOGIN: Fields<Identification> = { scheme: ['string'], auth: BYTES }
+export const CALL: Fields<CallOptions> = { signal: ['AbortSignal'] }
 export const CREATE: Fields<CreateOptions> = {
   ephemeral: ['boolean'],
   sequential: ['boolean'],
@@ -38,8 +40,8 @@ export const CREATE: Fields<CreateOptions> = {
   ttlMs: ['number'],
   acl: ['array'],
 }
-export const WATCH: Fields<WatchOption> = { watch: ['function'] }
-export const ADD_WATCH: Fields<AddWatchOptions> = { recursive: ['boolean'] }
+export const WATCH: Fields<WatchOption> = { watch: ['function'], ...CALL }
+export const ADD_WATCH: Fields<AddWatchOptions> = { recursive: ['boolean'], ...CALL }
 export const RECONFIG: Fields<Reconfiguration> = {
   joining: ['string'],
   leaving: ['string'],

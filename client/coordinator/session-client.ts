@@ -5,6 +5,7 @@ import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { normalizedChroot, parseServers } from './addresses.ts'
 import type {
   AddWatchOptions,
+  CallOptions,
   CoordinatorClient,
   CoordinatorOptions,
   CoordinatorState,
@@ -24,9 +25,9 @@ import type {
 import { CoordinatorError, errorOf, isCoordinatorError } from './errors.ts'
 import { keepReading } from './keep-reading.ts'
 import { createOp, EVERYBODY } from './new-znodes.ts'
-import { ADD_WATCH, CREATE, checkFields, checkStep, RECONFIG, WATCH } from './option-fields.ts'
+import { ADD_WATCH, CALL, CREATE, checkFields, checkStep, RECONFIG, WATCH } from './option-fields.ts'
 import type { SessionPlatform } from './platform.ts'
-import { CoordinatorSession } from './session.ts'
+import { type Call, CoordinatorSession } from './session.ts'
 import type { StayingKind, WatchKind } from './watch-table.ts'
 
 const SESSION_TIMEOUT_MS = 6_000
@@ -97,37 +98,42 @@ class SessionClient implements CoordinatorClient {
     return this.#session.close()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   /**
    * This method is deliberately not `async`. The promises of requests must settle in the order of the
    * requests. With `async`, this method's promise would settle later than the promises of later requests.
    */
-  create(path: string, data: ZnodeData, options: CreateOptions = {}): Promise<string> {
+  create(path: string, data: ZnodeData, options: CreateOptions & CallOptions = {}): Promise<string> {
     try {
-      checkFields('create', options, CREATE)
+      const call = callOf(`create ${path}`, options, { ...CREATE, ...CALL })
       const { type, ...request } = this.#newZnode(path, data, options)
-      return this.#session.ask(type, request, `create ${path}`, (response) => this.#clientPath(response.path))
+      return this.#session.ask(type, request, call, (response) => this.#clientPath(response.path))
     } catch (error) {
       return Promise.reject(error)
     }
   }
 
-  async ensurePath(path: string): Promise<void> {
+  async ensurePath(path: string, options: CallOptions = {}): Promise<void> {
+    checkFields('ensurePath', options, CALL)
     const names = path.split('/').filter((name) => name !== '')
     for (const i of names.keys()) {
       const part = `/${names.slice(0, i + 1).join('/')}`
       try {
-        await this.create(part, null)
+        await this.create(part, null, options)
       } catch (error) {
         if (isCoordinatorError(error, 'NODE_EXISTS')) continue
         // The server checks permissions before existence, so NO_AUTH may be returned for a znode that exists.
-        if (!isCoordinatorError(error, 'NO_AUTH') || (await this.exists(part)) === null) throw error
+        if (!isCoordinatorError(error, 'NO_AUTH') || (await this.exists(part, options)) === null) throw error
       }
     }
   }
 
-  delete(path: string, version = ANY_VERSION): Promise<void> {
+  delete(path: string, version = ANY_VERSION, options: CallOptions = {}): Promise<void> {
     const request = { path: this.#serverPath(path), version: int32(version) }
-    return this.#session.ask('delete', request, `delete ${path}`, () => undefined)
+    return this.#session.ask('delete', request, callOf(`delete ${path}`, options), () => undefined)
   }
 
   exists(path: string, options: WatchOption = {}): Promise<Stat | null> {
@@ -136,7 +142,7 @@ class SessionClient implements CoordinatorClient {
     return this.#session.ask<'exists', Stat | null>(
       'exists',
       { path: full, watch: watching.atServer },
-      `exists ${path}`,
+      { what: `exists ${path}`, signal: options.signal },
       ({ stat }) => {
         watching.begin('data')
         return stat
@@ -153,10 +159,15 @@ class SessionClient implements CoordinatorClient {
     const full = this.#serverPath(path)
     const watching = this.#watching(full, options)
     const request = { path: full, watch: watching.atServer }
-    return this.#session.ask('getData', request, `getData ${path}`, ({ data, stat }) => {
-      watching.begin('data')
-      return { data: data ?? NOTHING, stat }
-    })
+    return this.#session.ask(
+      'getData',
+      request,
+      { what: `getData ${path}`, signal: options.signal },
+      ({ data, stat }) => {
+        watching.begin('data')
+        return { data: data ?? NOTHING, stat }
+      },
+    )
   }
 
   /**
@@ -166,53 +177,58 @@ class SessionClient implements CoordinatorClient {
    */
   #watching(path: string, options: WatchOption) {
     checkFields(`reading ${path}`, options, WATCH)
-    const { watch } = options
+    const { watch, signal } = options
     const { watches } = this.#session
     const atServer = watch !== undefined && !watches.isCovered(path)
     return {
       atServer,
       begin: (kind: WatchKind) => {
-        if (watch === undefined) return
+        if (watch === undefined || signal?.aborted) return
         watches.add(kind, path, watch)
         if (!atServer && !watches.isCovered(path)) this.#session.watchAgain(path)
       },
     }
   }
 
-  setData(path: string, data: ZnodeData, version = ANY_VERSION): Promise<Stat> {
+  setData(path: string, data: ZnodeData, version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
     const request = { path: this.#serverPath(path), data: bytesOf(data), version: int32(version) }
-    return this.#session.ask('setData', request, `setData ${path}`, ({ stat }) => stat)
+    return this.#session.ask('setData', request, callOf(`setData ${path}`, options), ({ stat }) => stat)
   }
 
   getChildren(path: string, options: WatchOption = {}): Promise<readonly string[]> {
     const full = this.#serverPath(path)
     const watching = this.#watching(full, options)
     const request = { path: full, watch: watching.atServer }
-    return this.#session.ask('getChildren', request, `getChildren ${path}`, ({ children }) => {
-      watching.begin('child')
-      return children
-    })
+    return this.#session.ask(
+      'getChildren',
+      request,
+      { what: `getChildren ${path}`, signal: options.signal },
+      ({ children }) => {
+        watching.begin('child')
+        return children
+      },
+    )
   }
 
-  reconfig(change: Reconfiguration): Promise<Znode> {
+  reconfig(change: Reconfiguration, options: CallOptions = {}): Promise<Znode> {
     checkFields('reconfig', change, RECONFIG)
     const { joining = '', leaving = '', version = ANY_VERSION } = change
     const request = { joining, leaving, newMembers: '', currentConfigId: version }
-    return this.#session.ask('reconfig', request, 'reconfig', ({ data, stat }) => ({
+    return this.#session.ask('reconfig', request, callOf('reconfig', options), ({ data, stat }) => ({
       data: data ?? NOTHING,
       stat,
     }))
   }
 
-  sync(path = '/'): Promise<void> {
+  sync(path = '/', options: CallOptions = {}): Promise<void> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.ask('sync', request, `sync ${path}`, () => undefined)
+    return this.#session.ask('sync', request, callOf(`sync ${path}`, options), () => undefined)
   }
 
-  multi(steps: readonly MultiStep[]): Promise<readonly MultiStepResult[]> {
+  multi(steps: readonly MultiStep[], options: CallOptions = {}): Promise<readonly MultiStepResult[]> {
     const ops = steps.map((step) => this.#multiOp(step))
     const what = `multi of ${steps.map(({ type, path }) => `${type} ${path}`).join(', ')}`
-    return this.#session.ask('multi', { ops }, what, ({ results }) => {
+    return this.#session.ask('multi', { ops }, callOf(what, options), ({ results }) => {
       throwFailure(results, what)
       return results.map((result) => this.#stepResult(result))
     })
@@ -232,15 +248,17 @@ class SessionClient implements CoordinatorClient {
       return await this.#session.ask(
         'addWatch',
         { path: full, mode: ADD_WATCH_MODES[atServer] },
-        `addWatch ${path}`,
+        { what: `addWatch ${path}`, signal: options.signal },
         () => {
           answered()
           watches.add(kind, full, callback)
           if (atServer !== kind && !isCovered()) this.#session.watchAgain(full)
-          return () => {
+          const stop = () => {
             const isLast = watches.remove(kind, full, callback) && !watches.isCovered(full, [kind])
             if (isLast) this.#forgetWatch(kind, full)
           }
+          if (options.signal?.aborted) stop() // the caller has got an error, so it cannot stop the watch
+          return stop
         },
         (error) => {
           answered()
@@ -262,7 +280,7 @@ class SessionClient implements CoordinatorClient {
     const forgotten = kind === 'persistentRecursive' ? watches.leave(path) : () => {}
     const ask = (type: 'addWatch' | 'removeWatches', request: object) =>
       this.#session
-        .ask(type, request as never, `${type} ${path}`, forgotten, forgotten)
+        .ask(type, request as never, { what: `${type} ${path}` }, forgotten, forgotten)
         .catch((error: unknown) => {
           forgotten()
           if (!isCoordinatorError(error)) this.platform.onBug(error)
@@ -275,37 +293,43 @@ class SessionClient implements CoordinatorClient {
     void ask('removeWatches', { path, watcherType: WATCHER_TYPES[kind] })
   }
 
-  getAcl(path: string): Promise<ZnodeAcl> {
+  getAcl(path: string, options: CallOptions = {}): Promise<ZnodeAcl> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.ask('getACL', request, `getAcl ${path}`, ({ acl, stat }) => ({ acl, stat }))
+    return this.#session.ask('getACL', request, callOf(`getAcl ${path}`, options), ({ acl, stat }) => ({
+      acl,
+      stat,
+    }))
   }
 
-  setAcl(path: string, acl: readonly Acl[], version = ANY_VERSION): Promise<Stat> {
+  setAcl(path: string, acl: readonly Acl[], version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
     const request = { path: this.#serverPath(path), acl, version: int32(version) }
-    return this.#session.ask('setACL', request, `setAcl ${path}`, ({ stat }) => stat)
+    return this.#session.ask('setACL', request, callOf(`setAcl ${path}`, options), ({ stat }) => stat)
   }
 
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
     return this.#session.addAuth(scheme, typeof auth === 'string' ? encoder.encode(auth) : auth)
   }
 
-  whoAmI(): Promise<readonly Identity[]> {
-    return this.#session.ask('whoAmI', {}, 'whoAmI', ({ identities }) => identities)
+  whoAmI(options: CallOptions = {}): Promise<readonly Identity[]> {
+    return this.#session.ask('whoAmI', {}, callOf('whoAmI', options), ({ identities }) => identities)
   }
 
-  getEphemerals(prefix = '/'): Promise<readonly string[]> {
+  getEphemerals(prefix = '/', options: CallOptions = {}): Promise<readonly string[]> {
     const request = { prefix: this.#serverPath(prefix) }
-    return this.#session.ask('getEphemerals', request, `getEphemerals ${prefix}`, ({ paths }) =>
-      paths.map((path) => this.#clientPath(path)),
+    return this.#session.ask(
+      'getEphemerals',
+      request,
+      callOf(`getEphemerals ${prefix}`, options),
+      ({ paths }) => paths.map((path) => this.#clientPath(path)),
     )
   }
 
-  getAllChildrenNumber(path: string): Promise<number> {
+  getAllChildrenNumber(path: string, options: CallOptions = {}): Promise<number> {
     const request = { path: this.#serverPath(path) }
     return this.#session.ask(
       'getAllChildrenNumber',
       request,
-      `getAllChildrenNumber ${path}`,
+      callOf(`getAllChildrenNumber ${path}`, options),
       ({ total }) => total,
     )
   }
@@ -386,6 +410,12 @@ class SessionClient implements CoordinatorClient {
     if ('path' in result) return { path: this.#clientPath(result.path) }
     return result.type === 'setData' ? { stat: result.stat } : null
   }
+}
+
+/** Checks the options of a call, and returns what the session needs of them. */
+function callOf(what: string, options: CallOptions, fields = CALL): Call {
+  checkFields(what, options, fields)
+  return { what, signal: options.signal }
 }
 
 /**

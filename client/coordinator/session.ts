@@ -3,6 +3,7 @@
  * coordinator, and which requests fail when a connection is lost. The individual operations, such as
  * `create`, are in `session-client.ts`.
  */
+
 import { addressText } from '../../protocol/address.ts'
 import type { Timer } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
@@ -22,12 +23,19 @@ import {
 } from '../../protocol/zookeeper/packets.ts'
 import type { ConnectResponse } from '../../protocol/zookeeper/records.ts'
 import { backoffMs } from '../../transport/backoff.ts'
+import { onAbort } from '../abort.ts'
 import type { CoordinatorState, SessionInfo, Stop } from './api.ts'
 import { AuthList } from './auth-list.ts'
 import { MemberConnection } from './connection.ts'
-import { CoordinatorError, type CoordinatorErrorCode, errorOf } from './errors.ts'
+import { abortErrorOf, CoordinatorError, type CoordinatorErrorCode, errorOf } from './errors.ts'
 import type { SessionPlatform } from './platform.ts'
 import { type WatchPortion, WatchTable } from './watch-table.ts'
+
+/** A call of the application. `what` names it in errors. */
+export interface Call {
+  readonly what: string
+  readonly signal?: AbortSignal | undefined
+}
 
 interface Exchange {
   readonly xid: number
@@ -113,12 +121,21 @@ export class CoordinatorSession {
   ask<N extends OpName, Result>(
     name: N,
     request: Omit<RequestOf<N>, 'type'>,
-    what: string,
+    { what, signal }: Call,
     onResult: (response: ResponseOf<N>) => Result,
     onError: (error: CoordinatorError) => Result = rethrow,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
+      if (signal?.aborted) throw abortErrorOf(what, signal, 'definite')
+      // A request that was sent stays in `#sent`, because replies are matched by their order.
+      const stopListening = onAbort(signal, (aborted) => {
+        stopListening()
+        const index = this.#waiting.indexOf(exchange)
+        if (index >= 0) this.#waiting.splice(index, 1)
+        reject(abortErrorOf(what, aborted, index >= 0 ? 'definite' : 'indefinite'))
+      })
       const finish = (result: () => Result) => {
+        stopListening()
         try {
           resolve(result())
         } catch (error) {
@@ -131,8 +148,10 @@ export class CoordinatorSession {
         request: { type: name, ...request } as unknown as Request,
         onReply: (err, body) =>
           finish(() => (err === 0 ? onResult(decodeResponse(name, body)) : onError(errorOf(err, what)))),
-        onFail: (error) =>
-          reject(new CoordinatorError(error.code, `${what}: ${error.message}`, { outcome: error.outcome })),
+        onFail: (error) => {
+          stopListening()
+          reject(new CoordinatorError(error.code, `${what}: ${error.message}`, { outcome: error.outcome }))
+        },
       }
       this.#submit(exchange)
     })
@@ -156,7 +175,7 @@ export class CoordinatorSession {
   async close(): Promise<void> {
     if (this.#state === 'closed') return
     if (this.#isOpen && this.#state === 'connected') {
-      const farewell = this.ask('closeSession', {}, 'close', () => null).catch(() => null)
+      const farewell = this.ask('closeSession', {}, { what: 'close' }, () => null).catch(() => null)
       // From here on nothing else may be sent, and replies are ignored.
       this.#setState('closed')
       await new Promise<void>((resolve) => {

@@ -82,7 +82,20 @@ export type Operation = ReadOperation | WriteOperation | StatusOperation
 export type ClientEvent =
   /** The client starts, and requests its first cluster map. */
   | { readonly type: 'start'; readonly nowMs: Millis }
-  | { readonly type: 'submit'; readonly nowMs: Millis; readonly operation: Operation }
+  | {
+      readonly type: 'submit'
+      readonly nowMs: Millis
+      readonly operation: Operation
+      /** Whether an `abort` event may name this operation. Default: false. */
+      readonly isAbortable?: boolean
+    }
+  /** The caller no longer wants these operations. `reason` becomes the `cause` of their errors. */
+  | {
+      readonly type: 'abort'
+      readonly nowMs: Millis
+      readonly ids: readonly RequestId[]
+      readonly reason: unknown
+    }
   | {
       readonly type: 'message'
       readonly nowMs: Millis
@@ -113,6 +126,8 @@ export type OperationResult = ReadResult | ChangesResult | WriteResult | StatusR
  */
 export interface ClientOutbox {
   send(to: string, message: ClientMessage): void
+  /** Removes a request that was passed to `send` but has not left yet. Returns false if it is too late. */
+  unsend?(to: string, call: number): boolean
   /** Sets the address at which a server is dialled from now on. Null means that the server is gone. */
   setAddress(server: ServerId, address: Address | null): void
   /**

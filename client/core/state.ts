@@ -5,6 +5,7 @@ import {
   type Epoch,
   type Millis,
   NO_EPOCH,
+  type RequestId,
   type RequestNumber,
   type SessionId,
 } from '../../protocol/ids.ts'
@@ -109,6 +110,8 @@ export interface ClientState {
    */
   readonly calls: ShortLivedMap<number, Request>
   readonly waiting: Set<Request>
+  /** The unfinished requests that their callers may abort. */
+  readonly abortable: Map<RequestId, Request>
   readonly lanes: Lanes<Request>
   /**
    * Writes that waited for an earlier write, and may now be able to proceed. They are dispatched again once
@@ -179,6 +182,7 @@ export function createClientState(options: ClientOptions): ClientState {
     sessions: new Map(),
     calls: new ShortLivedMap(),
     waiting: new Set(),
+    abortable: new Map(),
     lanes: new Lanes(),
     released: [],
     draining: [],

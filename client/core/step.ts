@@ -18,7 +18,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { SleepWatch } from '../../protocol/sleep-watch.ts'
 import { answerAlone, keepDelegated, onRecall, onRefreshed, returnAll } from './delegated-reads.ts'
 import { describe } from './describe.ts'
-import type { ClientEvent, ClientOutbox, Operation, OperationResult } from './events.ts'
+import type { ClientEvent, ClientOutbox, OperationResult } from './events.ts'
 import { adoptMap, askForMap, mapArrived, mapRequestLost, renewMap, wantMap } from './map-refresh.ts'
 import { NEXT } from './phases.ts'
 import { readerCount } from './routing.ts'
@@ -49,7 +49,10 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
       wantMap(state, out)
       break
     case 'submit':
-      onSubmit(state, event.operation, out)
+      onSubmit(state, event, out)
+      break
+    case 'abort':
+      onAbort(state, event, out)
       break
     case 'message':
       onMessage(state, event.from, event.message, out)
@@ -78,7 +81,8 @@ export function step(state: ClientState, event: ClientEvent, out: ClientOutbox):
   dispatchReleased(state, out)
 }
 
-function onSubmit(state: ClientState, operation: Operation, out: ClientOutbox): void {
+function onSubmit(state: ClientState, event: ClientEvent & { type: 'submit' }, out: ClientOutbox): void {
+  const { operation } = event
   const { limits, outstandingCount, outstandingBytes } = state
   const refuse = (code: 'CLOSED' | 'OVERLOADED', why: string) =>
     out.fail(operation.id, new StoreError(code, `${describe(operation)}: ${why}`, { outcome: 'definite' }))
@@ -102,7 +106,30 @@ function onSubmit(state: ClientState, operation: Operation, out: ClientOutbox): 
   const request = createRequest(state, operation, null)
   if (operation.type === 'write' && usesSessions(state))
     request.positions = state.lanes.join(operation, request)
+  if (event.isAbortable) state.abortable.set(operation.id, request)
   dispatch(state, request, out)
+}
+
+/**
+ * Ends requests as their deadlines would: they are never sent again, and later writes no longer wait for
+ * them. One event names all requests of a signal. With one event each, the end of one write would send the
+ * write that waits behind it, although that write is aborted too.
+ */
+function onAbort(
+  state: ClientState,
+  { ids, reason }: ClientEvent & { type: 'abort' },
+  out: ClientOutbox,
+): void {
+  for (const id of ids) {
+    const request = state.abortable.get(id)
+    if (request === undefined) continue
+    const { phase, server, call } = request
+    if (phase === 'in-flight' && server !== null && out.unsend?.(server, call)) {
+      state.calls.delete(call)
+      endTry(request, { mayBeAnswered: false })
+    }
+    fail(state, request, { code: 'ABORTED', message: 'the call was aborted', cause: reason }, out)
+  }
 }
 
 function onMessage(state: ClientState, from: string, message: ServerMessage, out: ClientOutbox): void {

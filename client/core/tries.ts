@@ -377,7 +377,7 @@ export function complete(
 export function fail(
   state: ClientState,
   request: Request,
-  failure: { readonly code: ErrorCode; readonly message: string },
+  failure: { readonly code: ErrorCode; readonly message: string; readonly cause?: unknown },
   out: ClientOutbox,
 ): void {
   const doubt = mayHaveHappened(request)
@@ -388,7 +388,10 @@ export function fail(
     const message = `${describe(request.operation)}: ${failure.message}${end}`
     const isWrite = request.operation.type === 'write'
     const outcome = isWrite ? { outcome: doubt ? ('indefinite' as const) : ('definite' as const) } : {}
-    out.fail(request.operation.id, new StoreError(failure.code, message, outcome))
+    out.fail(
+      request.operation.id,
+      new StoreError(failure.code, message, { ...outcome, cause: failure.cause }),
+    )
   }
 }
 
@@ -420,6 +423,7 @@ function forget(state: ClientState, request: Request): void {
   releaseNext(state, request)
   for (const position of request.positions) state.lanes.leave(position)
   if (request.opens !== null) return
+  if (state.abortable.size > 0) state.abortable.delete(request.operation.id)
   state.outstandingCount--
   state.outstandingBytes -= request.operation.bytes
 }

@@ -1,6 +1,7 @@
+import { unlessAborted } from '../abort.ts'
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { persistently } from './persistence.ts'
+import { persistently, type RecipeOptions, signalOf } from './persistence.ts'
 
 /**
  * Updates a znode from its current content, safely under concurrent updates: read, compute, write if the
@@ -21,12 +22,15 @@ export async function update(
   client: CoordinatorClient,
   path: string,
   change: (data: Uint8Array | null) => ZnodeData,
+  options: RecipeOptions = {},
 ): Promise<Uint8Array | null> {
+  const signal = signalOf('update', options)
   for (;;) {
-    const before = await persistently(() => read(client, path))
+    const before = await persistently(() => read(client, path), signal)
     const next = bytesOf(change(before?.data ?? null))
     if (next === null) return null
-    if (await tryWrite(client, path, next, before?.version ?? null)) return next
+    signal?.throwIfAborted()
+    if (await unlessAborted(tryWrite(client, path, next, before?.version ?? null), signal)) return next
   }
 }
 

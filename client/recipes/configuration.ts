@@ -11,10 +11,18 @@
  * parent. A reader that finds the same version before and after has read one configuration.
  */
 
+import { unlessAborted } from '../abort.ts'
 import type { CoordinatorClient, MultiStep, Stop, WatchCallback, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
 import { checkFields } from '../coordinator/option-fields.ts'
-import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
+import {
+  persistently,
+  type RecipeOptions,
+  signalOf,
+  untilFired,
+  WAIT,
+  type WaitOptions,
+} from './persistence.ts'
 
 /** A configuration to publish: the content of each part, by its name. */
 export type Parts = Readonly<Record<string, ZnodeData>>
@@ -32,9 +40,15 @@ const READY = 'ready'
  *
  * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`.
  */
-export async function publishWithReady(client: CoordinatorClient, path: string, parts: Parts): Promise<void> {
+export async function publishWithReady(
+  client: CoordinatorClient,
+  path: string,
+  parts: Parts,
+  options: RecipeOptions = {},
+): Promise<void> {
+  const signal = signalOf('publishWithReady', options)
   const ready = `${path}/${READY}`
-  await persistently(() => client.ensurePath(path))
+  await persistently(() => client.ensurePath(path), signal)
   await persistently(async () => {
     // Send all requests without waiting for replies, because ZooKeeper applies a session's requests in order.
     // If a reply is lost, repeat all of them.
@@ -43,7 +57,7 @@ export async function publishWithReady(client: CoordinatorClient, path: string, 
     const results = await Promise.allSettled(steps)
     for (const result of results) if (result.status === 'rejected') throw result.reason
     await unless('NODE_EXISTS', client.create(ready, null))
-  })
+  }, signal)
 }
 
 /**
@@ -139,14 +153,20 @@ export function watchConfiguration(
  * @throws {CoordinatorError} `CONNECTION_LOSS` with outcome `indefinite`: it may have been replaced. Trying
  * again is safe unless others write, too.
  */
-export async function publishAtOnce(client: CoordinatorClient, path: string, parts: Parts): Promise<void> {
-  await persistently(() => client.ensurePath(path))
+export async function publishAtOnce(
+  client: CoordinatorClient,
+  path: string,
+  parts: Parts,
+  options: RecipeOptions = {},
+): Promise<void> {
+  const signal = signalOf('publishAtOnce', options)
+  await persistently(() => client.ensurePath(path), signal)
   for (;;) {
     const stat = await persistently(async () => {
       await client.sync(path)
       return client.exists(path)
-    })
-    const present = new Set(await persistently(() => client.getChildren(path)))
+    }, signal)
+    const present = new Set(await persistently(() => client.getChildren(path), signal))
     const steps: MultiStep[] = [{ type: 'setData', path, data: null, version: stat?.version ?? 0 }]
     for (const [name, data] of Object.entries(parts)) {
       const type = present.delete(name) ? 'setData' : 'create'
@@ -154,7 +174,7 @@ export async function publishAtOnce(client: CoordinatorClient, path: string, par
     }
     for (const name of present) steps.push({ type: 'delete', path: `${path}/${name}` })
     try {
-      await client.multi(steps)
+      await unlessAborted(client.multi(steps), signal)
       return
     } catch (error) {
       // These errors mean that another writer changed the configuration after we read it. Read it again, and
@@ -169,16 +189,23 @@ export async function publishAtOnce(client: CoordinatorClient, path: string, par
  *
  * @throws {CoordinatorError} `NO_NODE`: there is none.
  */
-export function readAtOnce(client: CoordinatorClient, path: string): Promise<Configuration> {
-  return persistently(async () => {
-    for (;;) {
-      const { stat: before } = await client.getData(path)
-      const configuration = await readParts(client, path)
-      const { stat: after } = await client.getData(path)
-      if (configuration !== null && before.version === after.version && before.czxid === after.czxid)
-        return configuration
-    }
-  })
+export function readAtOnce(
+  client: CoordinatorClient,
+  path: string,
+  options: RecipeOptions = {},
+): Promise<Configuration> {
+  return persistently(
+    async () => {
+      for (;;) {
+        const { stat: before } = await client.getData(path)
+        const configuration = await readParts(client, path)
+        const { stat: after } = await client.getData(path)
+        if (configuration !== null && before.version === after.version && before.czxid === after.czxid)
+          return configuration
+      }
+    },
+    signalOf('readAtOnce', options),
+  )
 }
 
 /** Reads the child znodes that make up a configuration. Returns null if one of them was deleted meanwhile. */

@@ -1,5 +1,6 @@
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { update } from './compare-and-set.ts'
+import type { RecipeOptions } from './persistence.ts'
 
 const decoder = new TextDecoder()
 const numberOf = (data: Uint8Array | null): number => Number(decoder.decode(data ?? new Uint8Array(0)) || 0)
@@ -12,12 +13,17 @@ const numberOf = (data: Uint8Array | null): number => Number(decoder.decode(data
  * @throws {CoordinatorError} as `update`: after `CONNECTION_LOSS` `delta` may or may not have been added.
  * @throws {TypeError} the znode holds no whole number.
  */
-export async function addTo(client: CoordinatorClient, path: string, delta = 1): Promise<number> {
-  const data = await update(client, path, (before) => {
+export async function addTo(
+  client: CoordinatorClient,
+  path: string,
+  delta = 1,
+  options: RecipeOptions = {},
+): Promise<number> {
+  const add = (before: Uint8Array | null) => {
     const sum = numberOf(before) + delta
     if (!Number.isSafeInteger(sum))
       throw new TypeError(`${path} holds no whole number, or the sum is too large`)
     return String(sum)
-  })
-  return numberOf(data)
+  }
+  return numberOf(await update(client, path, add, options))
 }

@@ -2,7 +2,7 @@ import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
 import { checkFields, DATA } from '../coordinator/option-fields.ts'
 import { type HeldZnode, HOLD, type HoldOptions, inOrder, predecessor, standInLine } from './held-znode.ts'
-import { persistently } from './persistence.ts'
+import { persistently, type RecipeOptions, signalOf } from './persistence.ts'
 
 /**
  * Becomes a candidate, and resolves when elected. This is the lock without herd effect, plus data about the
@@ -32,18 +32,22 @@ export async function becomeLeader(
 export function leaderOf(
   client: CoordinatorClient,
   path: string,
+  options: RecipeOptions = {},
 ): Promise<{ readonly data: Uint8Array; readonly token: number } | null> {
-  return persistently(async () => {
-    for (;;) {
-      try {
-        const [first] = inOrder(await client.getChildren(path))
-        if (first === undefined) return null
-        const { data, stat } = await client.getData(`${path}/${first}`)
-        return { data, token: stat.czxid }
-      } catch (error) {
-        if (!isCoordinatorError(error, 'NO_NODE')) throw error
-        if ((await client.exists(path)) === null) return null
+  return persistently(
+    async () => {
+      for (;;) {
+        try {
+          const [first] = inOrder(await client.getChildren(path))
+          if (first === undefined) return null
+          const { data, stat } = await client.getData(`${path}/${first}`)
+          return { data, token: stat.czxid }
+        } catch (error) {
+          if (!isCoordinatorError(error, 'NO_NODE')) throw error
+          if ((await client.exists(path)) === null) return null
+        }
       }
-    }
-  })
+    },
+    signalOf('leaderOf', options),
+  )
 }

@@ -1,6 +1,17 @@
+import { onAbort, unlessAborted } from '../abort.ts'
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
+import { CALL, checkFields } from '../coordinator/option-fields.ts'
 import type { Fields } from '../fields.ts'
+
+/** Options of every recipe that only reads or writes. */
+export interface RecipeOptions {
+  /**
+   * Rejects with the signal's reason at once, even if no coordinator answers. A write of the recipe may take
+   * effect all the same, unless the signal had aborted before the call. Default: no limit.
+   */
+  readonly signal?: AbortSignal | undefined
+}
 
 /** Options of every recipe that waits. */
 export interface WaitOptions {
@@ -17,7 +28,13 @@ export interface WaitOptions {
   readonly onWakeUp?: () => void
 }
 
-export const WAIT: Fields<WaitOptions> = { signal: ['object'], onWakeUp: ['function'] }
+export const WAIT: Fields<WaitOptions> = { signal: ['AbortSignal'], onWakeUp: ['function'] }
+
+/** Checks the options of a recipe that only reads or writes, and returns its signal. */
+export function signalOf(recipe: string, options: RecipeOptions): AbortSignal | undefined {
+  checkFields(recipe, options, CALL)
+  return options.signal
+}
 
 /**
  * Retries a request after connection losses, for as long as the session lasts. The request must be
@@ -42,18 +59,6 @@ export async function persistently<Result>(
   }
 }
 
-async function unlessAborted<Result>(work: Promise<Result>, signal?: AbortSignal): Promise<Result> {
-  if (signal === undefined) return work
-  const { promise, reject } = withResolvers()
-  const onAbort = () => reject(signal.reason)
-  signal.addEventListener('abort', onAbort)
-  try {
-    return (await Promise.race([work, promise])) as Result
-  } finally {
-    signal.removeEventListener('abort', onAbort)
-  }
-}
-
 /**
  * Sets a watch and waits until it is called.
  *
@@ -67,20 +72,19 @@ export async function untilFired(
 ): Promise<void> {
   const { promise, resolve, reject } = withResolvers()
   promise.catch(() => {}) // avoids an unhandled rejection if the promise rejects before the `await`
-  const onAbort = () => reject(signal?.reason)
   const stop = client.onState((state) => {
     if (state === 'expired')
       reject(new CoordinatorError('SESSION_EXPIRED', 'the session expired while waiting'))
     if (state === 'closed') reject(new CoordinatorError('CLOSED', 'the client was closed while waiting'))
   })
-  signal?.addEventListener('abort', onAbort)
+  const stopListening = onAbort(signal, ({ reason }) => reject(reason))
   try {
     if (!(await persistently(() => arm(() => resolve()), signal))) return
     await promise
     onWakeUp?.()
   } finally {
     stop()
-    signal?.removeEventListener('abort', onAbort)
+    stopListening()
   }
 }
 

@@ -14,7 +14,14 @@ import { isCoordinatorError } from '../coordinator/errors.ts'
 import { checkFields } from '../coordinator/option-fields.ts'
 import { inOrder } from './held-znode.ts'
 import { deleteOwn, findByData, sequentialZnode, withOwnZnode } from './own-znode.ts'
-import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
+import {
+  persistently,
+  type RecipeOptions,
+  signalOf,
+  untilFired,
+  WAIT,
+  type WaitOptions,
+} from './persistence.ts'
 
 /** An item that `dequeue` has claimed for this client. */
 export interface QueueItem {
@@ -31,9 +38,14 @@ export interface QueueItem {
 }
 
 /** Appends an item exactly once, even if the reply to the first try was lost. */
-export async function enqueue(client: CoordinatorClient, path: string, data: ZnodeData): Promise<void> {
+export async function enqueue(
+  client: CoordinatorClient,
+  path: string,
+  data: ZnodeData,
+  options: RecipeOptions = {},
+): Promise<void> {
   const making = sequentialZnode(client, { parent: `${path}/items`, label: 'item', data, ephemeral: false })
-  await withOwnZnode(client, making, async () => {})
+  await withOwnZnode(client, making, async () => {}, signalOf('enqueue', options))
 }
 
 /**

@@ -1,7 +1,14 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkFields } from '../coordinator/option-fields.ts'
-import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.ts'
+import { CALL, checkFields } from '../coordinator/option-fields.ts'
+import {
+  persistently,
+  type RecipeOptions,
+  signalOf,
+  untilFired,
+  WAIT,
+  type WaitOptions,
+} from './persistence.ts'
 
 /**
  * Creates the znode in which a master will publish its address (ZooKeeper §2.4, *Rendezvous*). Whoever starts
@@ -13,22 +20,27 @@ import { persistently, untilFired, WAIT, type WaitOptions } from './persistence.
 export async function openRendezvous(
   client: CoordinatorClient,
   path: string,
-  options: { readonly ephemeral?: boolean } = {},
+  options: { readonly ephemeral?: boolean } & RecipeOptions = {},
 ): Promise<void> {
-  checkFields('openRendezvous', options, { ephemeral: ['boolean'] })
-  const { ephemeral = false } = options
+  checkFields('openRendezvous', options, { ephemeral: ['boolean'], ...CALL })
+  const { ephemeral = false, signal } = options
   await persistently(async () => {
     try {
       await client.create(path, null, { ephemeral })
     } catch (error) {
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     }
-  })
+  }, signal)
 }
 
 /** Publishes the master's address. A later master may replace it. */
-export async function announce(client: CoordinatorClient, path: string, where: ZnodeData): Promise<void> {
-  await persistently(() => client.setData(path, where))
+export async function announce(
+  client: CoordinatorClient,
+  path: string,
+  where: ZnodeData,
+  options: RecipeOptions = {},
+): Promise<void> {
+  await persistently(() => client.setData(path, where), signalOf('announce', options))
 }
 
 /**

@@ -132,8 +132,12 @@ export class Driver implements ClientOutbox {
     make: (id: ReturnType<typeof asRequestId>) => (ClientEvent & { type: 'submit' })['operation'],
   ): number {
     const id = this.#nextId++
-    this.step({ type: 'submit', operation: make(asRequestId(id)) })
+    this.step({ type: 'submit', operation: make(asRequestId(id)), isAbortable: true })
     return id
+  }
+
+  abort(...ids: number[]): void {
+    this.step({ type: 'abort', ids: ids.map(asRequestId), reason: 'test' })
   }
 
   /** Returns the messages that were sent since the last call. */

@@ -1,0 +1,57 @@
+/** Ends the operations of the store's client when their callers' signals abort. */
+import { StoreError } from '../protocol/errors.ts'
+import type { RequestId } from '../protocol/ids.ts'
+import { onAbort } from './abort.ts'
+import { describe } from './core/describe.ts'
+import type { Operation } from './core/events.ts'
+import type { Engine, Waiter } from './engine.ts'
+
+/** The unfinished operations of one signal. */
+interface Group {
+  readonly ids: Set<RequestId>
+  readonly stopListening: () => void
+}
+
+/** Returns the error of a call that was aborted while none of its writes was outstanding. */
+export const abortError = (call: string, signal: AbortSignal): StoreError =>
+  new StoreError('ABORTED', `${call}: the call was aborted`, { cause: signal.reason })
+
+/** @throws {StoreError} `ABORTED` if the signal has aborted. */
+export function checkSignal(call: string, signal: AbortSignal | undefined): void {
+  if (signal?.aborted) throw abortError(call, signal)
+}
+
+export class AbortableCalls {
+  readonly #engine: Engine
+  readonly #groups = new Map<AbortSignal, Group>()
+
+  constructor(engine: Engine) {
+    this.#engine = engine
+  }
+
+  /** Submits an operation, unless its signal has aborted already. */
+  submit(operation: Operation, waiter: Waiter, signal: AbortSignal | undefined): void {
+    if (signal === undefined) return this.#engine.submit(operation, waiter)
+    if (signal.aborted) return waiter.failed(abortError(describe(operation), signal))
+    const { ids, stopListening } = this.#groups.get(signal) ?? this.#newGroup(signal)
+    ids.add(operation.id)
+    const ending =
+      <Ending>(report: (ending: Ending) => void) =>
+      (result: Ending) => {
+        ids.delete(operation.id)
+        if (ids.size === 0) {
+          this.#groups.delete(signal)
+          stopListening()
+        }
+        report(result)
+      }
+    this.#engine.submit(operation, { done: ending(waiter.done), failed: ending(waiter.failed) }, true)
+  }
+
+  #newGroup(signal: AbortSignal): Group {
+    const ids = new Set<RequestId>()
+    const group = { ids, stopListening: onAbort(signal, () => this.#engine.abort([...ids], signal.reason)) }
+    this.#groups.set(signal, group)
+    return group
+  }
+}

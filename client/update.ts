@@ -1,0 +1,161 @@
+/** Implements `client.update`: the loop of a read, a function of the application, and a conditional write. */
+import { StoreError } from '../protocol/errors.ts'
+import { asMillis, asSeq, type Key } from '../protocol/ids.ts'
+import type { Timer, Timers } from '../protocol/timers.ts'
+import { unlessAborted } from './abort.ts'
+import { abortError, checkSignal } from './abortable-calls.ts'
+import { type Bytes, badArgument, type ExpiryOptions, toExpiry, toKey, toValue } from './arguments.ts'
+import type { CallOptions, UpdateOptions, WriteOutcome } from './options.ts'
+import { sleep } from './sleep.ts'
+import { StoredValue } from './stored-value.ts'
+
+/**
+ * Computes a key's next value from its current one, which is null if the key is absent. It returns null to
+ * delete the key, and `undefined` to leave the key as it is.
+ */
+export type Updater<Current, Next = Current> = (
+  current: Current | null,
+) => Next | null | undefined | PromiseLike<Next | null | undefined>
+
+/** The calls of the client that an update consists of. */
+interface Store {
+  get(key: Bytes, options: CallOptions): Promise<StoredValue | null>
+  compareAndSet(
+    key: Bytes,
+    expected: number | null,
+    next: Bytes | null,
+    options: CallOptions & ExpiryOptions,
+  ): Promise<WriteOutcome>
+}
+
+const BACKOFF_FIRST_MS = 4
+const BACKOFF_MAX_MS = 200
+
+export class Updates {
+  readonly #store: Store
+  readonly #timers: Timers
+  /**
+   * For each key, resolves when all updates that have begun are over. The updates of one key run one after
+   * the other. Otherwise n concurrent updates of this client would defeat each other, and need n² attempts.
+   */
+  readonly #queues = new Map<Key, Promise<unknown>>()
+
+  constructor(store: Store, timers: Timers) {
+    this.#store = store
+    this.#timers = timers
+  }
+
+  run(
+    key: Bytes,
+    updater: Updater<StoredValue, Bytes | StoredValue>,
+    { timeoutMs, signal, ...given }: UpdateOptions & { readonly timeoutMs: number },
+  ): Promise<StoredValue | null> {
+    const own = toKey(key)
+    const keyBytes = Buffer.from(own, 'latin1')
+    const name = `update ${JSON.stringify(keyBytes.toString())}`
+    if (typeof updater !== 'function')
+      throw badArgument(`${name}: give a function that returns the next value`)
+    const { keepExpiry = given.expiresInMs === undefined && given.expiresAt === undefined } = given
+    const expiry = { ...given, keepExpiry }
+    toExpiry(expiry) // refuses invalid options before the updater runs
+    const deadline = new Deadline({ name, timers: this.#timers, timeoutMs, signal })
+    const earlier = this.#queues.get(own)
+    const update = async () => {
+      if (earlier !== undefined) await deadline.wait(earlier, 'earlier updates of the key have not ended')
+      return this.#loop({ name, key: keyBytes, updater, expiry, deadline })
+    }
+    const result = update()
+    const queue = Promise.allSettled([earlier, result]).then(() => {
+      if (this.#queues.get(own) === queue) this.#queues.delete(own)
+    })
+    this.#queues.set(own, queue)
+    return result
+  }
+
+  /**
+   * An error of the write ends the loop. If it is indefinite, the write may have happened, and another
+   * attempt could apply the updater twice.
+   */
+  async #loop(update: {
+    readonly name: string
+    readonly key: Uint8Array
+    readonly updater: Updater<StoredValue, Bytes | StoredValue>
+    readonly expiry: ExpiryOptions
+    readonly deadline: Deadline
+  }): Promise<StoredValue | null> {
+    const { name, key, updater, expiry, deadline } = update
+    let current = await this.#store.get(key, deadline.rest('the key was not read'))
+    for (let conflicts = 0; ; conflicts++) {
+      const why = conflicts === 0 ? 'its function has not returned' : `it lost to ${conflicts} other writes`
+      checkSignal(name, deadline.signal)
+      const next = await deadline.wait(Promise.resolve(updater(current)), why)
+      if (next === undefined || next === current) return current
+      const value = next === null ? null : toValue(next instanceof StoredValue ? next.value : next)
+      const options = { ...deadline.rest(why), ...(value !== null && expiry) }
+      const outcome = await this.#store.compareAndSet(key, current?.version ?? null, value, options)
+      if (outcome.applied) return value === null ? null : written(value, outcome.version, expiry, current)
+      // A lost write returns the newest value. Every other time, try again with it at once. An attempt after
+      // a pause and a read would almost always lose against a client that writes the key without pauses.
+      current = outcome.current
+      if (conflicts % 2 === 0 && (current === null || current.type === 'string')) continue
+      const pauseMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (conflicts / 2)) * Math.random()
+      await deadline.wait(sleep(this.#timers, pauseMs), why)
+      current = await this.#store.get(key, deadline.rest(why))
+    }
+  }
+}
+
+/** Describes the value that an update has stored. The head's reply has only its version. */
+function written(value: Uint8Array, version: number, options: ExpiryOptions, old: StoredValue | null) {
+  const expiry = toExpiry(options)
+  const kept = old?.expiresAt?.getTime() ?? 0
+  const atWallMs =
+    expiry.type === 'keep' ? kept : expiry.type === 'set' ? expiry.atWallMs : Date.now() + expiry.ms
+  return new StoredValue({ value, version: asSeq(version), expiresAtWallMs: asMillis(atWallMs) }, true)
+}
+
+/** The one timeout and the signal that all steps of an update share. */
+class Deadline {
+  readonly signal: AbortSignal | undefined
+  readonly #name: string
+  readonly #timers: Timers
+  readonly #timeoutMs: number
+  readonly #atMs: number
+
+  constructor(options: { name: string; timers: Timers; timeoutMs: number; signal: AbortSignal | undefined }) {
+    this.signal = options.signal
+    this.#name = options.name
+    this.#timers = options.timers
+    this.#timeoutMs = options.timeoutMs
+    this.#atMs = options.timers.nowMs() + options.timeoutMs
+  }
+
+  /** Returns the options for the next read or write. @param why - explains a timeout. */
+  rest(why: string): CallOptions {
+    const timeoutMs = Math.floor(this.#atMs - this.#timers.nowMs())
+    if (timeoutMs <= 0) throw this.#timeout(why)
+    return { timeoutMs, signal: this.signal }
+  }
+
+  /** Waits for something that writes nothing, so a timeout or an abort is definite. */
+  async wait<Result>(work: Promise<Result>, why: string): Promise<Result> {
+    let timer: Timer | undefined
+    const late = new Promise<never>((_, reject) => {
+      timer = this.#timers.after(Math.max(0, this.#atMs - this.#timers.nowMs()), () =>
+        reject(this.#timeout(why)),
+      )
+    })
+    try {
+      return await unlessAborted(Promise.race([work, late]), this.signal, (signal) =>
+        abortError(this.#name, signal),
+      )
+    } finally {
+      timer?.cancel()
+    }
+  }
+
+  #timeout(why: string): StoreError {
+    const message = `${this.#name}: no success in ${this.#timeoutMs} ms, because ${why}; nothing was written`
+    return new StoreError('TIMEOUT', message, { outcome: 'definite' })
+  }
+}

@@ -1,0 +1,254 @@
+/** Implements `client.view`: the keys with one prefix, whose values are objects of one type. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { StoreError } from '../protocol/errors.ts'
+import { isBytes } from '../protocol/is-bytes.ts'
+import { badArgument } from './arguments.ts'
+import type { Fields } from './fields.ts'
+import { checkFields, SCAN } from './option-fields.ts'
+import type {
+  DeleteOptions,
+  GetOptions,
+  PutOptions,
+  ScanOptions,
+  UpdateOptions,
+  WatchOptions,
+  WriteOutcome,
+} from './options.ts'
+import type { ScanItem, StoredValue } from './stored-value.ts'
+import type { Updater } from './update.ts'
+import { bufferOf, checkPlain, decoded, messageOf, parseJson } from './value-formats.ts'
+import type { Change, Watch } from './watch.ts'
+
+/**
+ * Converts values to bytes and back. Both functions are synchronous, and may throw to refuse a value. The
+ * module `msgpackr` is such a codec, and so is its class `Packr`.
+ */
+export interface Codec<Value> {
+  /** Returns the bytes to store. A string stands for its UTF-8 bytes. */
+  encode(value: Value): string | Uint8Array
+  /** Returns the value that these bytes stand for. */
+  decode(bytes: Buffer): Value
+}
+
+/** The options of `client.view`. */
+export interface ViewOptions<Value> {
+  /** How values are stored. Default: `'json'`. */
+  readonly codec?: 'json' | Codec<Value>
+}
+
+/** A decoded value, with its key and version. */
+export interface Entry<Value> {
+  /** The key without the view's prefix. */
+  readonly key: string
+  /** The decoded value. The caller may modify it. */
+  readonly value: Value
+  /** The version to give as `ifVersion`. */
+  readonly version: number
+  /** When the key expires; null: never. */
+  readonly expiresAt: Date | null
+  /** False if an eventual or bounded read has returned a write that is not committed yet. */
+  readonly committed: boolean
+}
+
+/** One write of a view's key, as its watch delivers it. The fields are those of a `Change`. */
+export type ViewChange<Value> = Pick<Change, 'key' | 'chain' | 'seq' | 'epoch' | 'snapshot' | 'expiresAt'> &
+  ({ readonly deleted: false; readonly value: Value } | { readonly deleted: true; readonly value: null })
+
+/** The calls of the client that a view is built on. */
+interface Store {
+  get(key: string, options?: GetOptions): Promise<StoredValue | null>
+  getMany(keys: readonly string[], options?: GetOptions): Promise<(StoredValue | null)[]>
+  put(key: string, value: Uint8Array, options?: PutOptions): Promise<WriteOutcome>
+  delete(key: string, options?: DeleteOptions): Promise<WriteOutcome>
+  update(
+    key: string,
+    updater: Updater<StoredValue, Uint8Array>,
+    options?: UpdateOptions,
+  ): Promise<StoredValue | null>
+  scan(options: ScanOptions): AsyncIterable<ScanItem>
+}
+
+type StartWatch = <Item>(
+  prefix: string,
+  options: WatchOptions,
+  toItem: (change: Change) => Item,
+) => Watch<Item>
+
+const VIEW: Fields<ViewOptions<unknown>> = { codec: ['string', 'object'] }
+
+/**
+ * The keys that begin with one prefix, with values of one type. Its methods take and return keys without the
+ * prefix, and objects instead of bytes. They have the options, guarantees and errors of the client's methods.
+ *
+ * Every read decodes anew, also from the cache, so the caller may modify the object that it gets. Nothing
+ * checks that a stored value has the type `Value`, unless the codec's `decode` does.
+ *
+ * These errors name the whole key:
+ * - `UNDECODABLE`: the codec cannot decode a stored value.
+ * - `WRONG_TYPE`: a key with the prefix holds a collection, such as a hash.
+ * - `BAD_ARGUMENT`: the codec cannot encode a value, or the value is null or `undefined`. Nothing was sent.
+ */
+export class View<Value> {
+  /** The text with which all keys of this view begin. */
+  readonly prefix: string
+  readonly #store: Store
+  readonly #startWatch: StartWatch
+  readonly #codec: Codec<Value>
+
+  /** Applications do not call this constructor. They call `client.view`. @internal */
+  constructor(prefix: string, options: ViewOptions<Value>, ports: { store: Store; startWatch: StartWatch }) {
+    if (typeof prefix !== 'string') throw badArgument(`view: the prefix is a string, not ${typeof prefix}`)
+    checkFields('view', options, VIEW)
+    this.prefix = prefix
+    this.#store = ports.store
+    this.#startWatch = ports.startWatch
+    this.#codec = toCodec(options.codec ?? 'json')
+  }
+
+  /** Reads one value. Returns null if the key is absent. */
+  async get(key: string, options?: GetOptions): Promise<Value | null> {
+    return (await this.getEntry(key, options))?.value ?? null
+  }
+
+  /**
+   * Reads one value with its version and expiry. Returns null if the key is absent.
+   *
+   * @example
+   * const entry = await users.getEntry('42')
+   * if (entry !== null) await users.delete('42', { ifVersion: entry.version })
+   */
+  async getEntry(key: string, options?: GetOptions): Promise<Entry<Value> | null> {
+    const stored = await this.#store.get(this.#whole(key), options)
+    return stored && this.#entryOf(key, stored)
+  }
+
+  /** Reads several values, in the order of `keys`. An absent key gives null. */
+  async getMany(keys: readonly string[], options?: GetOptions): Promise<(Value | null)[]> {
+    if (!Array.isArray(keys)) throw badArgument('getMany: the keys are an array')
+    const wholeKeys = keys.map((key) => this.#whole(key))
+    const found = await this.#store.getMany(wholeKeys, options)
+    return found.map((stored, i) => stored && this.#decode(wholeKeys[i] ?? '', stored.type, stored.value))
+  }
+
+  /**
+   * Stores a value, if the condition in `options` holds.
+   *
+   * @example
+   * const { applied } = await users.put('42', { name: 'Ada' }, { ifAbsent: true })
+   */
+  async put(key: string, value: Value, options?: PutOptions): Promise<WriteOutcome<Entry<Value>>> {
+    const whole = this.#whole(key)
+    return this.#outcomeOf(key, await this.#store.put(whole, this.#encode(whole, value), options))
+  }
+
+  /** Deletes a key. With `ifVersion`, deletes it only if it has that version. */
+  async delete(key: string, options?: DeleteOptions): Promise<WriteOutcome<Entry<Value>>> {
+    return this.#outcomeOf(key, await this.#store.delete(this.#whole(key), options))
+  }
+
+  /**
+   * Replaces a value by a function of it, as `client.update` does. The function may modify its argument and
+   * return it.
+   *
+   * @returns the key's value after the update, or null if the key is then absent.
+   * @throws {StoreError} `BAD_ARGUMENT`: the function has modified its argument, but returned nothing.
+   *
+   * @example
+   * await users.update('42', (user) => user && { ...user, visits: user.visits + 1 })
+   */
+  async update(key: string, updater: Updater<Value>, options?: UpdateOptions): Promise<Value | null> {
+    const whole = this.#whole(key)
+    const name = `update ${JSON.stringify(whole)}`
+    if (typeof updater !== 'function')
+      throw badArgument(`${name}: give a function that returns the next value`)
+    const decode = (stored: StoredValue | null) =>
+      stored && this.#decode(whole, stored.type, Buffer.from(stored.value))
+    let result: Value | null = null
+    const updateBytes = async (stored: StoredValue | null) => {
+      const current = decode(stored)
+      const next = await updater(current)
+      if (next === undefined && !isDeepStrictEqual(current, decode(stored)))
+        throw badArgument(`${name}: the function has modified the value, but not returned it`)
+      result = next === undefined ? current : next
+      return next === undefined ? undefined : next === null ? null : this.#encode(whole, next)
+    }
+    await this.#store.update(whole, updateBytes, options)
+    return result
+  }
+
+  /**
+   * Yields all entries in the byte order of their keys. `options.prefix` follows the view's prefix.
+   *
+   * @example
+   * for await (const { key, value } of users.scan()) console.log(key, value.name)
+   */
+  async *scan(
+    options: ScanOptions & { readonly prefix?: string } = {},
+  ): AsyncGenerator<Entry<Value>, void, void> {
+    checkFields('scan', options, SCAN)
+    for await (const item of this.#store.scan({ ...options, prefix: this.#whole(options.prefix ?? '') }))
+      yield this.#entryOf(item.key.slice(this.prefix.length), item)
+  }
+
+  /**
+   * Yields every committed change, as `client.watch` does. A value that cannot be decoded ends the watch with
+   * an error.
+   *
+   * @param prefix - follows the view's prefix. Default: all keys of the view.
+   *
+   * @example
+   * for await (const { key, value } of users.watch('', { snapshot: true })) console.log(key, value?.name)
+   */
+  watch(prefix = '', options: WatchOptions = {}): Watch<ViewChange<Value>> {
+    return this.#startWatch(this.#whole(prefix), options, (change): ViewChange<Value> => {
+      const { key, type, value, chain, seq, epoch, snapshot, expiresAt } = change
+      const common = { key: key.slice(this.prefix.length), chain, seq, epoch, snapshot, expiresAt }
+      checkPlain(key, type)
+      if (value === null) return { ...common, deleted: true, value }
+      return { ...common, deleted: false, value: this.#decode(key, type, value) }
+    })
+  }
+
+  #whole(key: string): string {
+    if (typeof key === 'string') return this.prefix + key
+    throw badArgument(`view ${JSON.stringify(this.prefix)}: a key or prefix is a string, not ${typeof key}`)
+  }
+
+  #entryOf(key: string, { type, value, version, expiresAt, committed }: StoredValue): Entry<Value> {
+    return { key, value: this.#decode(this.prefix + key, type, value), version, expiresAt, committed }
+  }
+
+  #outcomeOf(key: string, outcome: WriteOutcome): WriteOutcome<Entry<Value>> {
+    if (outcome.applied) return outcome
+    return { applied: false, current: outcome.current && this.#entryOf(key, outcome.current) }
+  }
+
+  #decode(wholeKey: string, type: string | null, bytes: Uint8Array): Value {
+    checkPlain(wholeKey, type)
+    return decoded(wholeKey, () => this.#codec.decode(bufferOf(bytes)))
+  }
+
+  /** Returns a copy of the codec's bytes, because a codec may use its buffer again before they are sent. */
+  #encode(wholeKey: string, value: Value): Uint8Array {
+    try {
+      // Null is refused, because `get` and `update` use it for an absent key.
+      if (value === undefined || value === null) throw new TypeError(`it is ${value}; delete the key instead`)
+      const bytes = this.#codec.encode(value)
+      if (typeof bytes === 'string' || isBytes(bytes)) return Buffer.from(bytes)
+      throw new TypeError(`the codec has returned ${typeof bytes}, not a string or bytes`)
+    } catch (cause) {
+      const message = `the value for ${JSON.stringify(wholeKey)} cannot be encoded: ${messageOf(cause)}`
+      throw new StoreError('BAD_ARGUMENT', message, { cause })
+    }
+  }
+}
+
+function toCodec<Value>(codec: 'json' | Codec<Value>): Codec<Value> {
+  if (codec === 'json')
+    return { encode: (value) => JSON.stringify(value), decode: (bytes) => parseJson(bytes) as Value }
+  if (typeof codec.encode === 'function' && typeof codec.decode === 'function') return codec
+  throw badArgument(
+    "view: the codec is 'json', or an object with encode and decode; for MessagePack, `import * as msgpackr from 'msgpackr'` and give that",
+  )
+}

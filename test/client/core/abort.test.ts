@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, identityOf } from './driver.ts'
+
+const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })])
+
+test('an aborted write that was sent is indefinite, is not sent again, and gives up its number', () => {
+  const driver = Driver.inSession(map)
+  const id = driver.put()
+  const sent = driver.takeOne()
+  driver.abort(id)
+  expect(driver.ending(id)).toBe('ABORTED indefinite')
+  driver.down(sent.to)
+  driver.after(5_000)
+  expect(driver.takeRequests()).toEqual([])
+  driver.put()
+  expect(driver.takeRequests().map(identityOf)).toEqual([[100, 3, 3]])
+})
+
+test('an aborted write that waits for its session is definite, and is never sent', () => {
+  const driver = Driver.knowing(map)
+  const id = driver.put()
+  driver.abort(id)
+  driver.written(100)
+  expect([driver.ending(id), driver.takeRequests()]).toEqual(['ABORTED definite', []])
+})
+
+test('the abort of a write sends the write behind it, unless that is aborted too', () => {
+  for (const isAlsoAborted of [false, true]) {
+    const driver = Driver.inSession(map)
+    const first = driver.put()
+    driver.fails(driver.takeOne(), 'OVERLOADED')
+    const second = driver.put()
+    expect(driver.takeRequests()).toEqual([])
+    driver.abort(first, ...(isAlsoAborted ? [second] : []))
+    expect(driver.ending(first)).toBe('ABORTED definite')
+    expect(driver.ending(second)).toBe(isAlsoAborted ? 'ABORTED definite' : 'open')
+    expect(driver.takeRequests()).toHaveLength(isAlsoAborted ? 0 : 1)
+  }
+})
+
+test('a retry that is taken back leaves the first attempt in doubt', () => {
+  const driver = Object.assign(Driver.inSession(map), { unsend: () => true })
+  const id = driver.put()
+  driver.down(driver.takeOne().to)
+  driver.after(1_000)
+  expect(driver.takeRequests()).toHaveLength(1)
+  driver.abort(id)
+  expect(driver.ending(id)).toBe('ABORTED indefinite')
+})
+
+test('a late answer and a second abort change nothing', () => {
+  const driver = Driver.knowing(map)
+  const id = driver.get()
+  driver.abort(id)
+  driver.answerRead(driver.takeOne())
+  driver.abort(id)
+  expect([driver.ending(id), driver.state.outstandingCount]).toEqual(['ABORTED definite', 0])
+})

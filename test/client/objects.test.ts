@@ -1,0 +1,190 @@
+/** Tests `json()`, typed views and `update` against a real server. */
+import { inspect } from 'node:util'
+import * as msgpackr from 'msgpackr'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { type Client, connect } from '../../client/index.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+let solo: SoloServer
+let client: Client
+let caching: Client
+
+beforeAll(async () => {
+  solo = await startSoloServer({ chains: 2, native: { cluster: 'catenary', onProtocolError: () => {} } })
+  const url = `catenary://127.0.0.1:${solo.server.address?.port}`
+  client = await connect(url, { timeoutMs: 60_000 })
+  caching = await connect(url, { timeoutMs: 60_000, cache: true })
+})
+
+afterAll(async () => {
+  await client?.close()
+  await caching?.close()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const found: Item[] = []
+  for await (const item of items) found.push(item)
+  return found
+}
+
+const naming = (code: string, key: string) => ({ code, message: expect.stringContaining(`"${key}"`) })
+
+describe('values', () => {
+  test('have json and toString wherever they appear', async () => {
+    const text = '{"a":"é"}'
+    await client.put('v:1', text)
+    await client.hash('h').set('f', text)
+    await using watch = client.watch('v:', { snapshot: true })
+    const refused = await client.put('v:1', '', { ifAbsent: true })
+    const values = [
+      await client.get('v:1'),
+      ...(await client.getMany(['v:1'])),
+      ...(await all(client.scan({ prefix: 'v:' }))),
+      ...(await watch.nextPage()),
+      refused.applied ? null : refused.current,
+      await client.getAndSet('v:1', null),
+      await client.hash('h').get('f'),
+      ...(await client.hash('h').getAll()).values(),
+      ...(await all(client.hash('h').scan())).map(({ value }) => value),
+    ]
+    expect(values).toHaveLength(9)
+    for (const value of values) {
+      expect([value?.json(), `${value}`]).toEqual([{ a: 'é' }, text])
+      expect(inspect(value)).toContain(text)
+      expect(JSON.stringify(value)).toContain(JSON.stringify(text))
+    }
+    expect((await watch.next()).value?.json()).toBeNull()
+  })
+
+  test('that are not UTF-8 are no JSON, and print as base64', async () => {
+    await client.put('binary', Uint8Array.of(0x22, 0xff, 0x22))
+    const value = await client.get('binary')
+    expect(() => value?.json()).toThrow(expect.objectContaining({ code: 'UNDECODABLE' }))
+    expect(JSON.parse(JSON.stringify(value))).toEqual({ base64: 'Iv8i', version: value?.version })
+  })
+})
+
+describe('a view', () => {
+  test.each([
+    ['json', 'json'],
+    ['msgpackr', msgpackr],
+  ] as const)('with %s takes and gives objects, under keys without the prefix', async (name, codec) => {
+    const view = client.view<{ n: number }>(`é${name}:`, { codec })
+    await using watch = view.watch()
+    await watch.ready()
+    await view.put('a', { n: 1 })
+    expect((await watch.next()).value).toMatchObject({ key: 'a', value: { n: 1 }, deleted: false })
+    expect(await client.get(`é${name}:a`)).not.toBeNull()
+    expect(await view.getMany(['b', 'a'])).toEqual([null, { n: 1 }])
+    const entry = await view.getEntry('a')
+    expect(await all(view.scan())).toEqual([entry])
+    expect(await view.put('a', { n: 2 }, { ifAbsent: true })).toEqual({ applied: false, current: entry })
+    expect(await view.delete('a', { ifVersion: entry?.version ?? 0 })).toMatchObject({ applied: true })
+    expect((await watch.next()).value).toMatchObject({ key: 'a', value: null, deleted: true })
+  })
+
+  test('keeps values that are falsy', async () => {
+    const view = client.view('falsy:')
+    for (const value of [0, '', false]) {
+      expect(await view.update('k', () => value)).toBe(value)
+      expect([await view.get('k'), ...(await view.getMany(['k']))]).toEqual([value, value])
+    }
+  })
+
+  test('names the key whose value it cannot decode or encode', async () => {
+    const view = client.view('bad:')
+    await client.put('bad:k', '{')
+    const reads = [
+      view.get('k'),
+      all(view.scan()),
+      view.update('k', () => 1),
+      all(view.watch('', { snapshot: true })),
+    ]
+    await Promise.all(reads.map((read) => expect(read).rejects.toMatchObject(naming('UNDECODABLE', 'bad:k'))))
+    for (const value of [undefined, null, 1n, () => {}])
+      await expect(view.put('k', value)).rejects.toMatchObject(naming('BAD_ARGUMENT', 'bad:k'))
+    await client.hash('bad:hash').set('f', '1')
+    await expect(all(view.scan())).rejects.toMatchObject(naming('WRONG_TYPE', 'bad:hash'))
+    expect(() => client.view('', Object({ codec: 'msgpack' }))).toThrow('import * as msgpackr')
+  })
+
+  test('gives each cached read an object of its own', async () => {
+    const view = caching.view<{ bytes: Uint8Array }>('own:', { codec: msgpackr })
+    await view.put('k', { bytes: Uint8Array.of(1) })
+    for (let i = 0; i < 3; i++) {
+      const value = await view.get('k')
+      expect(value?.bytes[0]).toBe(1)
+      value?.bytes.fill(2)
+    }
+  })
+})
+
+describe('update', () => {
+  test('creates, changes, leaves and deletes a key', async () => {
+    const created = await client.update('u', (current) => `${current}`)
+    expect(created?.toJSON()).toEqual((await client.get('u'))?.toJSON())
+    const changed = await client.update('u', async (current) => `${current}!`)
+    expect(changed?.text()).toBe('null!')
+    expect((await client.update('u', () => undefined))?.version).toBe(changed?.version)
+    expect(await client.update('u', () => null)).toBeNull()
+    expect(await client.get('u')).toBeNull()
+  })
+
+  test('loses no change when clients compete, also with a cache', async () => {
+    const add = (by: Client) => by.view<number>().update('sum', (sum) => (sum ?? 0) + 1)
+    const sums = await Promise.all(Array.from({ length: 60 }, (_, i) => add(i % 2 === 0 ? client : caching)))
+    expect(new Set(sums).size).toBe(60)
+    expect(await client.view().get('sum')).toBe(60)
+  })
+
+  test('of one client do not defeat each other, and one that throws does not stop the others', async () => {
+    let calls = 0
+    const failure = new Error('mine')
+    const updater = () => (++calls === 2 ? Promise.reject(failure) : `${calls}`)
+    const ends = await Promise.allSettled(Array.from({ length: 20 }, () => client.update('queue', updater)))
+    expect(calls).toBe(20)
+    expect(ends.filter(({ status }) => status === 'rejected')).toEqual([
+      { status: 'rejected', reason: failure },
+    ])
+  })
+
+  test('notices that the key was deleted and written again with the same value', async () => {
+    await client.put('again', 'same')
+    let calls = 0
+    await client.update('again', async () => {
+      if (++calls === 1) await Promise.all([caching.delete('again'), caching.put('again', 'same')])
+      return `call ${calls}`
+    })
+    expect(`${await client.get('again')}`).toBe('call 2')
+  })
+
+  test('keeps the expiry unless told otherwise', async () => {
+    const expiresAt = new Date(Date.now() + 3_600_000)
+    await client.put('expiring', '1', { expiresAt })
+    expect((await client.update('expiring', () => '2'))?.expiresAt).toEqual(expiresAt)
+    expect((await client.get('expiring'))?.expiresAt).toEqual(expiresAt)
+    await client.update('expiring', () => '3', { keepExpiry: false })
+    expect((await client.get('expiring'))?.expiresAt).toBeNull()
+    await client.update('expiring', () => '4', { expiresInMs: 3_600_000 })
+    expect((await client.get('expiring'))?.expiresAt).not.toBeNull()
+  })
+
+  test('ends at its deadline or its abort while the function hangs', async () => {
+    const timedOut = client.update('hangs', () => new Promise(() => {}), { timeoutMs: 200 })
+    await expect(timedOut).rejects.toMatchObject({ code: 'TIMEOUT' })
+    const controller = new AbortController()
+    const aborted = client.update('hangs', () => new Promise(() => controller.abort()), {
+      signal: controller.signal,
+    })
+    await expect(aborted).rejects.toMatchObject({ code: 'ABORTED', outcome: 'definite' })
+  })
+
+  test('of a view refuses a function that modifies the value and returns nothing', async () => {
+    const view = client.view<number[]>('forgot:')
+    await view.put('k', [])
+    await expect(view.update('k', (list) => void list?.push(1))).rejects.toThrow('not returned it')
+    expect(await view.update('k', () => undefined)).toEqual([])
+  })
+})

@@ -1,0 +1,42 @@
+/** Tests `update` on real replicas while slots move and the head changes. */
+import { expect, onTestFinished, test } from 'vitest'
+import { connectOver } from '../../client/connect.ts'
+import { MovingCluster } from '../support/moving-cluster.ts'
+
+test('updates are applied once each while their slot moves away and back, and the head leaves', async () => {
+  const cluster = await MovingCluster.start([
+    [['n1', 'n2'], [[0, 16_383]]],
+    [['n3'], []],
+  ])
+  const options = { servers: ['n2'], transport: 'nats://test', timeoutMs: 60_000 }
+  const clients = await Promise.all(
+    ['a', 'b'].map((name) =>
+      connectOver(options, (events) => cluster.network.open(`client-${name}`, events)),
+    ),
+  )
+  onTestFinished(async () => {
+    await Promise.all(clients.map((client) => client.close()))
+    await cluster.close()
+  })
+  const sums: (number | null)[] = []
+  let isOver = false
+  const adding = clients.map(async (client) => {
+    while (!isOver) sums.push(await client.view<number>().update('sum', (sum) => (sum ?? 0) + 1))
+  })
+  const faults = [
+    () => cluster.move('c0', 'c1', [[0, 16_383]]),
+    () => cluster.move('c1', 'c0', [[0, 16_383]]),
+    () => cluster.dropMember('c0', 'n1'),
+    () => {
+      isOver = true
+    },
+  ]
+  for (const fault of faults) {
+    const before = sums.length
+    await expect.poll(() => sums.length, { timeout: 20_000, interval: 5 }).toBeGreaterThan(before + 4)
+    await fault()
+  }
+  await Promise.all(adding)
+  expect(new Set(sums).size).toBe(sums.length)
+  expect(await clients[0]?.view().get('sum')).toBe(sums.length)
+})
