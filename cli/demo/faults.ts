@@ -1,6 +1,6 @@
 /** The faults of the demo. Each one ends when the cluster is complete again. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { slowDown } from '../../sim/local-cluster/slow-down.ts'
 
 export interface Fault {

@@ -1,6 +1,7 @@
 /** The demo's page: its processes, live, with buttons that kill them. */
+
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { type Lab, type LabOptions, openLab } from '../../learn/page/serve/open-lab.ts'
-import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { healthPage } from '../commands/health.ts'
 import { targetOf } from '../target/target.ts'
 

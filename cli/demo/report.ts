@@ -1,7 +1,7 @@
 /** The longer texts of the demo. */
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
-import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
 import { msText } from '../output.ts'
 import type { Cost } from './load.ts'

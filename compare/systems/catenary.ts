@@ -1,9 +1,9 @@
 /** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
-import { type LocalCluster, layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
 import type { OurContender } from '../experiment/contenders.ts'
 import { isPlain } from '../experiment/network.ts'

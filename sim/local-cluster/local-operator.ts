@@ -9,11 +9,11 @@ import type { SlotOrder } from '../../coordinator/manager/view.ts'
 import { orderChains, slotOrderStep } from '../../coordinator/manager-process/chain-orders.ts'
 import { readChain } from '../../coordinator/manager-process/chain-znode.ts'
 import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
 import { treeAccess } from '../../runtime/security/tree-access.ts'
-import type { LocalCluster } from './local-cluster.ts'
 
 const AGAIN_MS = 500
 /**

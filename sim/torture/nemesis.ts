@@ -3,8 +3,8 @@
  * that end unexpectedly.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { LocalCluster } from '../local-cluster/local-cluster.ts'
 import type { LocalOperator } from '../local-cluster/local-operator.ts'
 import {
   describeFault,

@@ -5,7 +5,7 @@
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import type { LocalSite } from '../local-cluster/local-cluster.ts'
+import type { LocalSite } from '../../launcher/local-cluster.ts'
 import { systemCommand } from './system-command.ts'
 
 /** Addresses that are reserved for tests of networks (RFC 2544). */

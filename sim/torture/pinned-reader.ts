@@ -4,6 +4,7 @@
  * is more likely to catch a stale read.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerMessage } from '../../protocol/client-messages.ts'
 import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
@@ -15,7 +16,6 @@ import type { HistoryRecorder } from '../client/history.ts'
 import type { KeyGroup, KeyGroups } from '../client/key-groups.ts'
 import { shownOf } from '../client/kv-operations.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { LocalCluster } from '../local-cluster/local-cluster.ts'
 
 /** The read timeout. It is longer than any pause, because a paused server may answer after it resumes. */
 const PATIENCE_MS = 8000

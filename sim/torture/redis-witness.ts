@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from 'ioredis'
-import type { LocalCluster } from '../local-cluster/local-cluster.ts'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { loadIoredis } from '../local-cluster/optional-package.ts'
 import type { PinnedReaderOptions } from './pinned-reader.ts'
 

@@ -1,4 +1,4 @@
-import type { LocalCluster } from '../local-cluster/local-cluster.ts'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 
 /**
  * Finds process output that indicates a bug: a fatal log line (pino's level 60), or anything that is not a

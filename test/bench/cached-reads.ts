@@ -10,8 +10,8 @@ import { join } from 'node:path'
 import { type Client, connect } from '../../client/index.ts'
 import { medianOf } from '../../compare/statistics.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
+import { startLocalCluster } from '../../launcher/local-cluster.ts'
 import { microsText, rateText, timesText } from '../../runtime/number-text.ts'
-import { startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 
 const HOT_KEYS = 1000
 const COLD_KEYS = 100_000

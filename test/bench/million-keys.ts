@@ -14,8 +14,8 @@ import { pipeline } from 'node:stream/promises'
 import { type Client, connect } from '../../client/index.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
 import { keyName } from '../../compare/workload/fnv-hash.ts'
+import { type LocalCluster, startLocalCluster } from '../../launcher/local-cluster.ts'
 import { rateText } from '../../runtime/number-text.ts'
-import { type LocalCluster, startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 
 const [count = '1000000', order = 'ordered', entry = builtFile('cli/main.js')] = process.argv.slice(2)
 const KEYS = Number(count)

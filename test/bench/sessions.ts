@@ -13,7 +13,7 @@ import { coordinator } from '../../client/coordinator/client.ts'
 import { cpuSecondsOf } from '../../compare/process-cpu.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
 import { untilServing } from '../../compare/systems/zookeeper.ts'
-import { type LocalCluster, layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
+import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
 import { SilentSession } from './silent-session.ts'
 
 const HOST = '127.0.0.1'

@@ -14,8 +14,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
 import { connect } from '../../client/index.ts'
+import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
-import { type LocalCluster, layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { builtEntry, startTestCluster, type TestCluster, until, untilDropped } from '../support/cluster.ts'
 
 const KEYS = 200

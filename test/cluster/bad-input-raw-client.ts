@@ -5,6 +5,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, expect } from 'vitest'
+import type { LocalClusterOptions } from '../../launcher/local-cluster.ts'
 import type { ClientMessage, RequestIdentity, ServerMessage } from '../../protocol/client-messages.ts'
 import { decodeBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
@@ -12,7 +13,6 @@ import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asKey, asMillis, NO_SEQ } from '../../protocol/ids.ts'
 import { VERSIONS } from '../../protocol/versions.ts'
-import type { LocalClusterOptions } from '../../sim/local-cluster/local-cluster.ts'
 import { checkLogs, LONG_SESSION_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 

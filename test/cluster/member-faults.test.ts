@@ -8,11 +8,11 @@ import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
 import { mdTable } from '../../compare/report/markdown-table.ts'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { SILENCE_MS } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { chainFromJson, chainPath } from '../../runtime/cluster-znodes.ts'
-import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import {
   memberAt,
   membersOf,

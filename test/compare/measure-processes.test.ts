@@ -9,7 +9,7 @@ import { experimentOf } from '../../compare/experiment/experiment.ts'
 import { descriptionFor, type ExistingCluster } from '../../compare/measure/existing-cluster.ts'
 import { measure } from '../../compare/measure/measure.ts'
 import { builtFile } from '../../compare/systems/own-program.ts'
-import { startLocalCluster } from '../../sim/local-cluster/local-cluster.ts'
+import { startLocalCluster } from '../../launcher/local-cluster.ts'
 import { keptResults, sideOf } from './kept-results.ts'
 
 const SHORT = { starts: 1, rounds: 1, warmUp: 0.5, records: 100 }

@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path'
 const [checkout, name, protocol = 'craq', types = 'set,zset,list'] = process.argv.slice(2)
 if (name === undefined) throw new Error('name a built checkout and its release')
 const built = (path) => resolve(checkout, 'dist', path)
-const { startLocalCluster } = await import(built('sim/local-cluster/local-cluster.js'))
+const { startLocalCluster } = await import(built('launcher/local-cluster.js'))
 const { connect } = await import(built('client/index.js'))
 const { Client } = await import(built('client/client.js'))
 

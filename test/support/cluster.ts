@@ -9,13 +9,13 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { type Client, type ConnectOptions, connect } from '../../client/index.ts'
-import { memberCredentials } from '../../runtime/security/link-proof.ts'
-import { treeAccess } from '../../runtime/security/tree-access.ts'
 import {
   type LocalCluster,
   type LocalClusterOptions,
   startLocalCluster,
-} from '../../sim/local-cluster/local-cluster.ts'
+} from '../../launcher/local-cluster.ts'
+import { memberCredentials } from '../../runtime/security/link-proof.ts'
+import { treeAccess } from '../../runtime/security/tree-access.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const ENTRY = join(ROOT, 'dist', 'cli', 'main.js')

@@ -11,7 +11,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
 import type { SessionPlatform } from '../../client/coordinator/platform.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import { type LocalCluster, layOutCluster } from '../../sim/local-cluster/local-cluster.ts'
+import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
 import { builtEntry, checkLogs, until } from './cluster.ts'
 
 export interface Coordinators {

@@ -1,6 +1,6 @@
 /** Clusters of real processes in several sites, with delayed links between the sites. It needs no root. */
 import { Links } from '../../compare/links/links.ts'
-import type { LocalCluster, LocalSite } from '../../sim/local-cluster/local-cluster.ts'
+import type { LocalCluster, LocalSite } from '../../launcher/local-cluster.ts'
 
 export class DistantSites {
   readonly #homes: Readonly<Record<string, string>>

@@ -2,8 +2,8 @@
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import type { LocalProcess } from '../../launcher/local-process.ts'
-import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { slowDown } from '../../sim/local-cluster/slow-down.ts'
 
 /** A delay that lasts until `heal`: the disk hangs, or the link is cut. */

@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { LocalProcess } from '../../launcher/local-process.ts'
-import type { LocalCluster } from '../../sim/local-cluster/local-cluster.ts'
 import { builtEntry } from './cluster.ts'
 
 const RUNBOOK = readFileSync(join(import.meta.dirname, '..', '..', 'docs', 'OPERATIONS.md'), 'utf8')

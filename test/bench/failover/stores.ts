@@ -47,8 +47,8 @@ export function buildIn(folder: string): Store {
     has: () => true,
     async start(directory, { how, position, hasCache }) {
       const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
-      const local: typeof import('../../../sim/local-cluster/local-cluster.ts') = await import(
-        built('sim/local-cluster/local-cluster.js')
+      const local: typeof import('../../../launcher/local-cluster.ts') = await import(
+        built('launcher/local-cluster.js')
       )
       const cluster = await local.startLocalCluster({ directory, entry: built('cli/main.js'), servers: 4 })
       const servers = cluster.clientServers

@@ -18,8 +18,8 @@ const FILLING_OUTSTANDING = 64
 const side: Side = JSON.parse(process.argv[2] ?? '')
 const built = (path: string) => join(side.folder, 'dist', path)
 const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
-const { startLocalCluster }: typeof import('../../../sim/local-cluster/local-cluster.ts') = await import(
-  built('sim/local-cluster/local-cluster.js')
+const { startLocalCluster }: typeof import('../../../launcher/local-cluster.ts') = await import(
+  built('launcher/local-cluster.js')
 )
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-paired-'))

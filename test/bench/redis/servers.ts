@@ -15,8 +15,8 @@ export interface Server {
 /** Starts a chain of one replica. @param build - the folder of a checkout that has been built. */
 export async function startBuild(build: string, directory: string, isProxy: boolean): Promise<Server> {
   const built = (path: string) => resolve(build, 'dist', path)
-  const { startLocalCluster }: typeof import('../../../sim/local-cluster/local-cluster.ts') = await import(
-    built('sim/local-cluster/local-cluster.js')
+  const { startLocalCluster }: typeof import('../../../launcher/local-cluster.ts') = await import(
+    built('launcher/local-cluster.js')
   )
   const cluster = await startLocalCluster({
     directory,
