@@ -52,7 +52,7 @@ export interface ManagerOptions {
   readonly name: string
   /** The content for `/catenary/cluster`, if that znode does not exist yet. */
   readonly options: Omit<ClusterOptions, 'clusterId'>
-  /** Overrides of the default limits, for tests. */
+  /** Overrides of the default limits. */
   readonly limits?: Partial<PlannerLimits>
   /**
    * The manager plans after every change of the cluster's znodes. While it waits for a timeout, such as a

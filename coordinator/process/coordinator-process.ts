@@ -16,12 +16,12 @@ import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { checkTransport } from '../../transport/open-client.ts'
-import type { Manager } from '../manager-process/manager-loop.ts'
+import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
 import { membersOf } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
 import { openCoordinatorDirectory } from './coordinator-directory.ts'
-import { type EnsembleMember, type ListenerSettings, ownMember } from './options.ts'
+import { type EnsembleMember, type ListenerSettings, ownMember, refuseFreePorts } from './options.ts'
 import { type CoordinatorStatus, unreadyReason } from './status.ts'
 
 interface CoordinatorProcessOptions {
@@ -54,24 +54,35 @@ interface CoordinatorProcessOptions {
   readonly logger: Logger
 }
 
+export interface CoordinatorProcess {
+  /** The ports at which it listens. `peer` is null if the transport needs none. */
+  readonly ports: { readonly client: number; readonly peer: number | null; readonly http: number }
+  /** The settings with which a process of this cluster opens a session. */
+  readonly access: SessionAccess
+  /** Starts the manager of a process that was started without one. Call it at most once. */
+  manage(settings: Pick<ManagerOptions, 'options' | 'limits'>): Manager
+  stop(): Promise<void>
+}
+
 /** @throws if the directory belongs to another process, a port is in use, or the log is corrupt. */
 export async function startCoordinatorProcess(
   options: CoordinatorProcessOptions,
-): Promise<{ stop(): Promise<void> }> {
+): Promise<CoordinatorProcess> {
   const { id, logger, join = null, secret = null } = options
   checkNodeName('node', id)
   checkNodeName('cluster', options.clusterName)
   checkTransport(options.transport)
   ownMember(options) // validate the member list before creating a directory
+  refuseFreePorts({ ...options, joins: join !== null })
   const data = openCoordinatorDirectory({ path: options.dataPath, id, logger })
   if (secret !== null) noteBroker(options.transport, logger)
   const tls = NodeTls.of(options.tls ?? null, logger)
   const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
-  // The manager starts before this coordinator's first election timeout, so it misses no election.
   let manager: Manager | null = null
   let httpPort = 0
+  let leadsInTerm: number | null = null
   const member = await startCoordinator({
     id,
     members,
@@ -87,24 +98,26 @@ export async function startCoordinatorProcess(
     checkTicket: (login) => guard.tickets?.checkAdmin(login) ?? 'refused',
     httpPort: () => httpPort,
     logger,
-    onLeading: (term) => manager?.onHostLeads(term),
+    onLeading: (term) => {
+      leadsInTerm = term
+      manager?.onHostLeads(term)
+    },
     onFailure: (error) => logger.error({ err: error }, 'this coordinator has stopped taking part'),
   })
   // The manager connects to the coordinators that the Raft log lists, in preference to those in the options.
   // The options may still name a coordinator that has been removed, and whose znodes are stale.
   const known = member.memberAddresses.map(addressText)
-  const named = members.map(({ host, clientPort }) => addressText({ host, port: clientPort }))
+  const named = members.map(({ host, clientPort }) =>
+    addressText({ host, port: clientPort || member.clientAddress.port }),
+  )
   const addresses = known.length > 0 ? known : [...named, ...(join ?? [])]
+  const manage: CoordinatorProcess['manage'] = (settings) => {
+    manager = startManager({ coordinator: addresses, name: id, ...settings, access, logger })
+    manager.onHostLeads(leadsInTerm)
+    return manager
+  }
   const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
-  if (options.manager !== null)
-    manager = startManager({
-      coordinator: addresses,
-      name: id,
-      options: options.manager,
-      limits,
-      access,
-      logger,
-    })
+  if (options.manager !== null) manage({ options: options.manager, limits })
   const session = followUsers(guard, addresses, nodeControlPorts(logger, access))
   const http = await openHttpListener({
     host: options.httpHost,
@@ -112,7 +125,7 @@ export async function startCoordinatorProcess(
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
-    ...httpAnswers({ member, manager, tls, dataPath: data.path }),
+    ...httpAnswers({ member, manager: () => manager, tls, dataPath: data.path }),
   })
   httpPort = http.port
   logger.info(
@@ -120,6 +133,9 @@ export async function startCoordinatorProcess(
     'coordinator is up',
   )
   return {
+    ports: { client: member.clientAddress.port, peer: member.peerAddress?.port ?? null, http: http.port },
+    access,
+    manage,
     stop: async () => {
       await manager?.stop()
       await session?.close()
@@ -135,7 +151,7 @@ export async function startCoordinatorProcess(
 /** Returns the functions that answer the http listener's status, health and metrics requests. */
 function httpAnswers(parts: {
   readonly member: Coordinator
-  readonly manager: Manager | null
+  readonly manager: () => Manager | null
   readonly tls: NodeTls | null
   readonly dataPath: string
 }) {
@@ -145,7 +161,7 @@ function httpAnswers(parts: {
     version: packageVersion(),
     ensemble: member.memberAddresses.map(addressText),
     disk: diskSpaceAt(dataPath),
-    manager: manager?.status() ?? null,
+    manager: manager()?.status() ?? null,
   })
   return {
     status,

@@ -3,6 +3,7 @@
  * sockets and clocks.
  */
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { nodeTimers } from '../../client/node-timers.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Address, Transport } from '../../protocol/transport.ts'
@@ -19,7 +20,7 @@ import { raftWalOf } from './coordinator-directory.ts'
 import { CoordinatorMember } from './member.ts'
 import { addressesOf } from './member-addresses.ts'
 import type { MemberPorts, PeerPort } from './member-ports.ts'
-import { type CoordinatorOptions, ownMember } from './options.ts'
+import { type CoordinatorOptions, ownMember, refuseFreePorts } from './options.ts'
 import { PeerLinks } from './peer-links.ts'
 import { decodePayload } from './peer-messages.ts'
 import { processFactsOf } from './process-facts.ts'
@@ -49,9 +50,12 @@ export interface Coordinator {
   stop(options?: { readonly handOver?: boolean }): Promise<void>
 }
 
+/** The longest time for which the start of an ensemble's only voter waits for its own election. */
+const SOLE_ELECTION_MS_MAX = 1000
+
 /**
  * Starts a member of a coordinator ensemble. Resolves once it listens; clients are served as soon as there is
- * a leader.
+ * a leader. The only voter of an ensemble elects itself during the start.
  *
  * @throws if a port is in use, the options contradict each other, or the disk does not hold what this member
  * once wrote: {@link WalCorruptError}, {@link WalForeignError}, {@link SnapshotCorruptError}.
@@ -126,6 +130,7 @@ class MemberHost implements Coordinator {
     const own = ownMember(this.#options)
     const member = this.#options.data.read(() => this.#recover())
     this.#member = member
+    refuseFreePorts(this.#options, newestOf(member.raft.memberships).members.length)
     await this.#openPeers(member)
     const listener = new ListenerListener(member.listener, logger, tls)
     this.#listener = listener
@@ -133,6 +138,12 @@ class MemberHost implements Coordinator {
     member.start()
     const { lastIndex } = member.applied
     logger.info({ client: this.#clientAddress, peer: this.#peerAddress, snapshot: lastIndex }, 'started')
+    const ports = { peerPort: this.#peerAddress?.port ?? null, clientPort: this.#clientAddress.port }
+    if (!member.standIfAlone(ports)) return
+    // The election takes a few syncs. A client that came earlier would be refused, and pause before its
+    // retry.
+    const untilMs = performance.now() + SOLE_ELECTION_MS_MAX
+    while (!member.isServing && performance.now() < untilMs) await sleep(1)
   }
 
   #recover(): CoordinatorMember {

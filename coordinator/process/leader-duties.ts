@@ -2,11 +2,11 @@
  * The work that the ensemble's leader starts itself. It initialises a new ensemble, stores the list of
  * members, carries out a `reconfig`, and expires sessions and znodes. All of this goes through the log.
  */
-import { newestOf } from '../raft/membership.ts'
+import { type MemberRow, newestOf } from '../raft/membership.ts'
 import { LIMITS } from '../znodes/limits.ts'
 import { overduePaths } from '../znodes/reaper.ts'
 import type { Forwarder } from './forwarder.ts'
-import { foundingRow } from './member-addresses.ts'
+import { foundingRow, type OwnPorts, withPorts } from './member-addresses.ts'
 import type { MemberPorts } from './member-ports.ts'
 import type { MemberSettings } from './options.ts'
 import type { RaftHost } from './raft-host.ts'
@@ -37,10 +37,20 @@ export class LeaderDuties {
    * id and secret.
    */
   #foundedInTerm = -1
+  /** The ports of the only member of an ensemble, until they have been compared with those in the log. */
+  #ownPorts: OwnPorts | null = null
 
   constructor(parts: LeaderParts) {
     this.#parts = parts
     this.#reconfigurer = new Reconfigurer(parts.settings.reconfigPatienceMs ?? RECONFIG_PATIENCE_MS)
+  }
+
+  /**
+   * Has the log store the ports at which the only member listens. They may differ at each start, and clients
+   * and later members learn them from the log.
+   */
+  storePorts(ports: OwnPorts): void {
+    this.#ownPorts = ports
   }
 
   onTick(nowMs: number): void {
@@ -81,12 +91,25 @@ export class LeaderDuties {
     const { settings, machine, forwarder, raftHost } = this.#parts
     const { role, commit, memberships } = raftHost.raft
     if (role.type !== 'leader') return
-    if (newestOf(memberships).index === 0) {
-      if (commit >= role.noopIndex) raftHost.changeMembership(settings.members.map(foundingRow))
+    const { index, members } = newestOf(memberships)
+    if (index === 0) {
+      if (commit >= role.noopIndex)
+        raftHost.changeMembership(this.#withOwnPorts(settings.members.map(foundingRow)))
       return
+    }
+    if (this.#ownPorts !== null && commit >= Math.max(index, role.noopIndex)) {
+      const moved = this.#withOwnPorts(members)
+      if (moved[0] !== members[0]) return raftHost.changeMembership(moved)
     }
     const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
     if (step?.type === 'change') raftHost.changeMembership(step.members)
     else if (step !== null) forwarder.abandonReconfig()
+  }
+
+  /** Applies the ports that `storePorts` was given, once. */
+  #withOwnPorts(members: readonly MemberRow[]): readonly MemberRow[] {
+    const ports = this.#ownPorts
+    this.#ownPorts = null
+    return ports === null || members.length > 1 ? members : members.map((member) => withPorts(member, ports))
   }
 }

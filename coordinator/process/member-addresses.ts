@@ -60,6 +60,22 @@ export function withElectionPorts(members: readonly MemberRow[]): readonly Membe
   return corrected.some((member, n) => member !== members[n]) ? corrected : null
 }
 
+/** The ports at which a coordinator listens. `peerPort` is null if the transport needs none. */
+export interface OwnPorts {
+  readonly peerPort: number | null
+  readonly clientPort: number
+}
+
+/** Returns a member with these ports in its address. If it has them already, returns the same object. */
+export function withPorts(member: MemberRow, ports: OwnPorts): MemberRow {
+  const row = rowOf(`server.${memberNumberOf(member.id)}=${member.address}`)
+  if (row === null) return member
+  const [peerPort, clientPort] = [ports.peerPort ?? row.peerPort, ports.clientPort]
+  if (row.peerPort === peerPort && row.clientPort === clientPort) return member
+  const electionPort = electionPortBeside(peerPort)
+  return { ...member, address: rowText({ ...row, peerPort, electionPort, clientPort }) }
+}
+
 /**
  * Converts Raft members to the lines of `/zookeeper/config`. A voter becomes a `participant`, and any other
  * member an `observer`.

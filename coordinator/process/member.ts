@@ -31,6 +31,7 @@ import { Forwarder, type ForwarderServices } from './forwarder.ts'
 import { handOver } from './hand-over.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { listenerLimits } from './listener-limits.ts'
+import type { OwnPorts } from './member-addresses.ts'
 import type { MemberPorts, Recovered } from './member-ports.ts'
 import { factsIn, statusIn, type View } from './member-status.ts'
 import { type MemberSettings, memberNumberOf } from './options.ts'
@@ -156,6 +157,23 @@ export class CoordinatorMember {
     this.#leaderlessMs = this.#nowMs
     this.#learnMembers()
     this.#ticker = this.#ports.timers.every(this.#settings.tickMs ?? TICK_MS, () => this.#onTick())
+  }
+
+  /**
+   * Starts an election at once if this member is the only voter. The election timeout gives another leader
+   * time to be heard, and there can be no other.
+   *
+   * @param ports - where this member listens.
+   * @returns whether it is the only voter.
+   */
+  standIfAlone(ports: OwnPorts): boolean {
+    const { voters, limits } = this.raft
+    if (voters.length !== 1 || voters[0] !== this.#self) return false
+    this.#duties.storePorts(ports)
+    for (let ticks = 0; ticks < limits.electionTicksMax && this.raft.role.type === 'follower'; ticks++)
+      this.#raftHost.step({ type: 'tick' })
+    this.#touched()
+    return true
   }
 
   get #nowMs(): number {

@@ -186,3 +186,25 @@ export function ownMember<Row extends Pick<EnsembleMember, 'id'>>({
   if (own === undefined) throw new RangeError(`members: "${id}" itself is not among them`)
   return own
 }
+
+/**
+ * Refuses port 0 where other coordinators must know the port. Only a coordinator that is alone may take free
+ * ports.
+ *
+ * @param storedCount - the number of members in this coordinator's log.
+ * @throws {RangeError} that names the port.
+ */
+export function refuseFreePorts(
+  options: Pick<CoordinatorOptions, 'members' | 'joins' | 'transport'>,
+  storedCount = 0,
+): void {
+  const { members, joins = false, transport = 'tcp' } = options
+  if (members.length === 1 && storedCount <= 1 && !joins) return
+  for (const { id, peerPort, clientPort } of members) {
+    const kind = peerPort === 0 && transport === 'tcp' ? 'peer' : clientPort === 0 ? 'client' : null
+    if (kind !== null)
+      throw new RangeError(
+        `members: the ${kind} port of ${id} is 0, but the other coordinators must know it. Name a port; only a coordinator that is alone can take a free one`,
+      )
+  }
+}

@@ -26,7 +26,7 @@ const options = {
   id: required('Name of this member; ends in its number, for example coordinator-1'),
   data: required('Data directory, which no other process uses'),
   members: required(
-    'All members, the same list at each: id=host:peerPort:clientPort, comma-separated. With --join: only this one',
+    'All members, the same list at each: id=host:peerPort:clientPort, comma-separated. With --join: only this one. A member that is alone takes a free port for 0',
   ),
   join: text(
     'Client addresses of an existing ensemble. This member waits until `catenary coordinator add` adds it',
