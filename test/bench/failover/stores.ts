@@ -1,8 +1,10 @@
 /** The stores whose failover is measured: builds of Catenary, and the peers of `catenary compare`. */
+
 import { resolve } from 'node:path'
 import { openTarget } from '../../../compare/load/open-target.ts'
 import type { WireOperation } from '../../../compare/load/target.ts'
 import type { System } from '../../../compare/systems/system.ts'
+import { localClusterOf } from '../local-cluster-of.ts'
 
 export interface Failure {
   /** A killed process closes its connections. A frozen one stays silent, like a machine that has vanished. */
@@ -47,9 +49,7 @@ export function buildIn(folder: string): Store {
     has: () => true,
     async start(directory, { how, position, hasCache }) {
       const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
-      const local: typeof import('../../../launcher/local-cluster.ts') = await import(
-        built('launcher/local-cluster.js')
-      )
+      const local = await localClusterOf(folder)
       const cluster = await local.startLocalCluster({ directory, entry: built('cli/main.js'), servers: 4 })
       const servers = cluster.clientServers
       const client = await connect({ servers })

@@ -1,4 +1,5 @@
 /** Starts the cluster of one side with that build's own code, and puts load on it when it is told to. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,6 +8,7 @@ import type { Client } from '../../../client/index.ts'
 import { type CpuQuota, openCpuQuota } from '../../../compare/cpu-quota.ts'
 import { LatencyHistogram } from '../../../compare/load/latencies.ts'
 import { textOf } from '../../../compare/process-cpu.ts'
+import { localClusterOf } from '../local-cluster-of.ts'
 import { cpuUsOf } from '../slices.ts'
 import type { Figures, Order, Side } from './side.ts'
 import type { Workload } from './workloads.ts'
@@ -18,9 +20,7 @@ const FILLING_OUTSTANDING = 64
 const side: Side = JSON.parse(process.argv[2] ?? '')
 const built = (path: string) => join(side.folder, 'dist', path)
 const { connect }: typeof import('../../../client/index.ts') = await import(built('client/index.js'))
-const { startLocalCluster }: typeof import('../../../launcher/local-cluster.ts') = await import(
-  built('launcher/local-cluster.js')
-)
+const { startLocalCluster } = await localClusterOf(side.folder)
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-paired-'))
 let quota: CpuQuota | null = null

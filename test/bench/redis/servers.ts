@@ -1,9 +1,11 @@
 /** Starts the servers that are compared. Both kinds sync each write to the disk before they answer. */
+
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { freePorts } from '../../../launcher/free-ports.ts'
+import { localClusterOf } from '../local-cluster-of.ts'
 
 export interface Server {
   readonly name: string
@@ -15,9 +17,7 @@ export interface Server {
 /** Starts a chain of one replica. @param build - the folder of a checkout that has been built. */
 export async function startBuild(build: string, directory: string, isProxy: boolean): Promise<Server> {
   const built = (path: string) => resolve(build, 'dist', path)
-  const { startLocalCluster }: typeof import('../../../launcher/local-cluster.ts') = await import(
-    built('launcher/local-cluster.js')
-  )
+  const { startLocalCluster } = await localClusterOf(build)
   const cluster = await startLocalCluster({
     directory,
     entry: built('cli/main.js'),
