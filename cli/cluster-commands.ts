@@ -13,6 +13,7 @@ const ALIASES = new Map([
 /** The commands that run, use or administer a cluster. They load nothing from sim/, compare/ or learn/. */
 export const CLUSTER_COMMANDS = {
   node: async () => (await import('./commands/node.ts')).nodeCommand,
+  dev: async () => (await import('./commands/dev.ts')).devCommand,
   coordinator: async () => (await import('./commands/coordinator.ts')).coordinatorCommand,
   server: async () => (await import('./commands/server.ts')).serverCommand,
   manager: async () => (await import('./commands/manager.ts')).managerCommand,

@@ -5,6 +5,7 @@ const TASKS = [
   {
     task: 'Start a store',
     rows: [
+      [['dev'], 'Run a whole store on this machine, in one process'],
       [['demo'], 'Kill servers under load, and count what was lost'],
       [['node'], 'Run one machine of a cluster of three or more'],
       [['server', 'coordinator', 'manager'], 'Run one process of a large cluster'],

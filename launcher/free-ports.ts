@@ -35,7 +35,8 @@ function claim(port: number): Promise<boolean> {
   })
 }
 
-function isFree(port: number, host: string): Promise<boolean> {
+/** Whether this process can listen on a port now. */
+export function isFree(port: number, host: string): Promise<boolean> {
   const server = createServer()
   return new Promise((resolve) => {
     server.once('error', () => resolve(false))

@@ -1,9 +1,8 @@
-/** Runs a whole cluster as child processes on loopback, for the demo, the tests and the benchmarks. */
+/** Runs a whole cluster as child processes on loopback, for `startStore`, the demo, tests and benchmarks. */
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { chainIds } from '../coordinator/manager/placement.ts'
 import { type CoordinatorStatus, coordinatorStatusSchema } from '../coordinator/process/status.ts'
 import { addressText, hostText } from '../protocol/address.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
@@ -14,6 +13,7 @@ import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } fro
 import { ClusterSecret } from '../runtime/security/secret.ts'
 import { closeToOthers } from '../runtime/storage/private-files.ts'
 import { memberAuthorization } from '../transport/basic-authorization.ts'
+import { areWhole, newestConfigurations } from './chain-state.ts'
 import { freePorts } from './free-ports.ts'
 import { LocalProcess } from './local-process.ts'
 import { NODE_ARGS } from './node-args.ts'
@@ -195,7 +195,8 @@ export class LocalCluster {
     return null
   }
 
-  #serverStatuses(): Promise<(DataServerStatus | null)[]> {
+  /** Asks all running data servers for their status. It is null if a server does not answer. */
+  serverStatuses(): Promise<(DataServerStatus | null)[]> {
     return Promise.all(
       this.servers.filter(({ isAwake }) => isAwake).map(({ name }) => this.serverStatus(name)),
     )
@@ -203,12 +204,12 @@ export class LocalCluster {
 
   /** Returns the chains that the cluster has now, as far as running servers know them. */
   async configurations(): Promise<ChainConfig[]> {
-    return [...newestConfigurations(await this.#serverStatuses()).values()].filter(({ removed }) => !removed)
+    return [...newestConfigurations(await this.serverStatuses()).values()].filter(({ removed }) => !removed)
   }
 
   /** Returns the status of a chain from its running member with the newest epoch. */
   async chain(chain = 'c0'): Promise<ReplicaStatus | null> {
-    const statuses = await this.#serverStatuses()
+    const statuses = await this.serverStatuses()
     const views = statuses.flatMap(
       (status) => status?.replicas.filter((replica) => replica.chain === chain) ?? [],
     )
@@ -223,18 +224,7 @@ export class LocalCluster {
    * that it serves.
    */
   async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
-    const statuses = await this.#serverStatuses()
-    const known = newestConfigurations(statuses)
-    for (const chain of new Set([...chainIds(this.options.chains ?? 1), ...known.keys()])) {
-      if (known.get(chain)?.removed) continue
-      const replicas = statuses.flatMap((status) => status?.replicas.filter((r) => r.chain === chain) ?? [])
-      const epoch = Math.max(0, ...replicas.map((replica) => replica.epoch))
-      const newest = replicas.filter((replica) => replica.epoch === epoch && replica.serving)
-      const config = newest[0]
-      if (config === undefined || config.members.length !== members || newest.length !== members) return false
-      if (!config.members.every((member) => member.serving) || config.joining) return false
-    }
-    return true
+    return areWhole(await this.serverStatuses(), { chainCount: this.options.chains ?? 1, members })
   }
 
   async untilWhole(options: { members?: number; timeoutMs?: number } = {}): Promise<void> {
@@ -278,11 +268,6 @@ export class LocalCluster {
   async kill(): Promise<void> {
     await Promise.all(this.processes.map((process) => process.kill()))
   }
-}
-
-function newestConfigurations(statuses: readonly (DataServerStatus | null)[]): Map<string, ChainConfig> {
-  const all = statuses.flatMap((status) => status?.configurations ?? [])
-  return new Map(all.sort((a, b) => a.epoch - b.epoch).map((config) => [config.chain, config]))
 }
 
 /** Chooses ports, directories and commands. Starts nothing yet. */

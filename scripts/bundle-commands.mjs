@@ -1,5 +1,6 @@
-// Bundles the commands of a cluster (cli/cluster-commands.ts) into dist/bundle/. Code that is imported on
-// demand, such as each command, gets a chunk of its own. Usage: node scripts/bundle-commands.mjs
+// Bundles the commands of a cluster (cli/cluster-commands.ts) and the program behind `startStore` into
+// dist/bundle/. Code that is imported on demand, such as each command, gets a chunk of its own.
+// Usage: node scripts/bundle-commands.mjs
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -7,7 +8,7 @@ import { build } from 'rolldown'
 
 await build({
   cwd: join(import.meta.dirname, '..'),
-  input: 'cli/bundle-entry.ts',
+  input: ['cli/bundle-entry.ts', 'launcher/test-store-process.ts'],
   platform: 'node',
   external: ['nats', 'cli-table3', 'lmdb', 'msgpackr', 'pino', 'wasmoon-lua5.1'],
   treeshake: { moduleSideEffects: 'no-external' },

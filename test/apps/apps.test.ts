@@ -7,9 +7,10 @@ import { execFileSync, spawn } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { STORY_TIMEOUT_MS, startTestCluster } from '../support/cluster.ts'
-import { type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { startStore } from '../../launcher/testing.ts'
+import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
+import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
 
 /**
  * The applications stay installed in this folder, because installing them takes longer than all the tests.
@@ -36,7 +37,7 @@ async function use(
   program: string,
   file: string,
   port: number,
-  atHalf: () => Promise<void>,
+  atHalf: () => Promise<unknown>,
 ): Promise<unknown> {
   const env = { ...process.env, REDIS_PORT: String(port) }
   const app = spawn(program, [file], { cwd: FOLDER, env, stdio: ['pipe', 'pipe', 'pipe'] })
@@ -68,22 +69,12 @@ test.each([
   '%s %s: the same as with Redis, although the head is killed',
   async (program, file) => {
     const expected = await use(program, file, real.port, async () => {})
-    const testing = await startTestCluster({ redis: 'proxy', coordinators: 1, sessionTimeoutMs: 1000 })
-    let failed = true
-    try {
-      const [head = '', other = ''] = ((await testing.cluster.chain())?.members ?? []).map(
-        ({ server }) => server,
-      )
-      const port = testing.cluster.redisPort(other)
-      const wire = await vi.waitFor(() => RedisWire.open(port), { timeout: 60_000, interval: 50 })
-      await vi.waitFor(async () => expect(await wire.ask('PING')).toBe('+PONG\r\n'))
-      wire.close()
-      const seen = await use(program, file, port, () => testing.cluster.process(head).kill())
-      expect(seen).toEqual(expected)
-      failed = false
-    } finally {
-      await testing.close({ failed })
-    }
+    const store = await startStore({ replicas: 3 })
+    onTestFinished(store.stop)
+    // The application uses a member that survives, so that its connection stays open, as with Redis.
+    const [, middle] = await store.members()
+    const port = Number(new URL(middle?.redisUrl ?? '').port)
+    expect(await use(program, file, port, () => store.kill('head'))).toEqual(expected)
   },
   STORY_TIMEOUT_MS,
 )

@@ -2,7 +2,8 @@
 import { execFile } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
+import { startStore } from '../../launcher/testing.ts'
 import {
   builtEntry,
   membersOf,
@@ -49,15 +50,15 @@ test('over NATS, it follows when its only server is replaced', { timeout: STORY_
   }
 })
 
-test('the link for its map does not keep a program from exiting', { timeout: STORY_TIMEOUT_MS }, () =>
-  withCluster({ ...OPTIONS, servers: 1 }, async ({ cluster }) => {
-    const program = `
+test('the link for its map does not keep a program from exiting', { timeout: STORY_TIMEOUT_MS }, async () => {
+  const store = await startStore()
+  onTestFinished(store.stop)
+  const program = `
       const { connect } = await import(process.argv[1])
-      await connect({ servers: [process.argv[2]] })
+      await connect(process.argv[2])
       setTimeout(() => console.log('done'), 2000)`
-    const client = join(dirname(builtEntry()), '..', 'client', 'index.js')
-    const args = ['--input-type=module', '--eval', program, client, cluster.address('n1')]
-    const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 })
-    expect(stdout).toBe('done\n')
-  }),
-)
+  const client = join(dirname(builtEntry()), '..', 'client', 'index.js')
+  const args = ['--input-type=module', '--eval', program, client, store.url]
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 })
+  expect(stdout).toBe('done\n')
+})

@@ -1,5 +1,6 @@
 /** Certificates instead of a secret: they identify processes of the cluster, and users by name. */
 import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import { Redis } from 'ioredis'
 import { pino } from 'pino'
@@ -7,6 +8,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import { type DevStore, startDevStore } from '../../../launcher/dev-store.ts'
+import { LOOPBACK } from '../../../launcher/forwarder.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { guardOf } from '../../../runtime/security/guard.ts'
 import { newRecord } from '../../../runtime/security/passwords.ts'
@@ -16,7 +19,6 @@ import { userToJson } from '../../../runtime/security/user-znode.ts'
 import { httpGet } from '../../../transport/http-get.ts'
 import type { TlsOptions } from '../../../transport/tls-options.ts'
 import { type Certificate, CertificateAuthority, pemOf } from '../../support/certificates.ts'
-import { HOST, type InProcessCluster, startInProcessCluster } from '../../support/in-process-cluster.ts'
 
 const authority = new CertificateAuthority()
 const MEMBER = authority.sign('/O=shop/OU=member/CN=n1')
@@ -26,13 +28,13 @@ const silent = pino({ level: 'silent' })
 const files = (certificate: Certificate) => ({ ...certificate, ca: authority.cert, mutual: true })
 const as = (certificate: Certificate) => ({ ca: authority.pem, ...pemOf(certificate) }) satisfies TlsOptions
 
-let cluster: InProcessCluster
+let cluster: DevStore
 let operator: CoordinatorClient
 const clients: Client[] = []
 
 beforeAll(async () => {
-  cluster = await startInProcessCluster({
-    directory: authority.directory,
+  cluster = await startDevStore({
+    directory: join(authority.directory, 'store'),
     secret: null,
     tls: files(MEMBER),
     logger: silent,
@@ -54,18 +56,22 @@ afterAll(async () => {
 })
 
 const session = (certificate: Certificate) =>
-  coordinator({ servers: `${HOST}:${cluster.ports.client}`, tls: as(certificate), ...CERTIFIED_TREE })
+  coordinator({
+    servers: `${LOOPBACK}:${cluster.ports.coordinator}`,
+    tls: as(certificate),
+    ...CERTIFIED_TREE,
+  })
 
 async function dial(certificate: Certificate, connectTimeoutMs = 10_000): Promise<Client> {
-  const servers = [`${HOST}:${cluster.ports.native}`]
-  const client = await connect({ servers, cluster: 'test', tls: as(certificate), connectTimeoutMs })
+  const servers = [`${LOOPBACK}:${cluster.ports.native}`]
+  const client = await connect({ servers, tls: as(certificate), connectTimeoutMs })
   clients.push(client)
   return client
 }
 
 function get(certificate: Certificate, path: string): Promise<number | undefined> {
   const requestOptions = {
-    host: HOST,
+    host: LOOPBACK,
     port: cluster.ports.http,
     path,
     tls: as(certificate),
@@ -103,7 +109,7 @@ test('http listeners', async () => {
 
 test('the Redis listener; a user who is removed loses his connection', async () => {
   const redis = async (who: Certificate) => {
-    const client = new Redis(cluster.ports.redis, HOST, {
+    const client = new Redis(cluster.ports.redis, LOOPBACK, {
       tls: as(who),
       retryStrategy: () => null,
       lazyConnect: true,
@@ -126,10 +132,10 @@ test('the Redis listener; a user who is removed loses his connection', async () 
 
 test('who is asked for a member’s certificate and has a user’s hears nothing', async () => {
   const server = createServer({ ...pemOf(ANN) }, (socket) => socket.on('error', () => {}))
-  await new Promise<void>((resolve) => server.listen(0, HOST, resolve))
+  await new Promise<void>((resolve) => server.listen(0, LOOPBACK, resolve))
   const { port } = server.address() as AddressInfo
   const tls = { ...as(MEMBER), unit: 'member' }
-  const options = { servers: [`${HOST}:${port}`], cluster: 'test', tls, connectTimeoutMs: 5000 }
+  const options = { servers: [`${LOOPBACK}:${port}`], tls, connectTimeoutMs: 5000 }
   await expect(connect(options)).rejects.toThrow(/not that of a process of the cluster/)
   server.close()
 })

@@ -15,6 +15,8 @@ import { lookAtAll } from '../../../cli/health/look.ts'
 import { targetOf } from '../../../cli/target/target.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import { type DevStore, startDevStore } from '../../../launcher/dev-store.ts'
+import { LOOPBACK } from '../../../launcher/forwarder.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { newRecord } from '../../../runtime/security/passwords.ts'
@@ -25,7 +27,6 @@ import { memberAuthorization } from '../../../transport/basic-authorization.ts'
 import { httpGet } from '../../../transport/http-get.ts'
 import type { TlsOptions } from '../../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../../support/certificates.ts'
-import { HOST, type InProcessCluster, startInProcessCluster } from '../../support/in-process-cluster.ts'
 
 const SECRET = 'a secret that nobody should ever print'
 const PASSWORD = 'geheimes-passwort'
@@ -45,22 +46,22 @@ const logger = pino(
 )
 
 let secret: ClusterSecret
-let cluster: InProcessCluster
-let ports: InProcessCluster['ports']
+let cluster: DevStore
+let ports: DevStore['ports']
 let operator: CoordinatorClient
 
 beforeAll(async () => {
   const { directory } = authority
   writeFileSync(join(directory, 'secret'), `${SECRET}\n`, { mode: 0o600 })
   secret = readSecretFile(join(directory, 'secret'))
-  cluster = await startInProcessCluster({
-    directory,
+  cluster = await startDevStore({
+    directory: join(directory, 'store'),
     secret,
     tls: { ...member, ca: authority.cert, mutual: true },
     logger,
   })
   ports = cluster.ports
-  operator = coordinator({ servers: `${HOST}:${ports.client}`, tls, ...treeAccess(secret) })
+  operator = coordinator({ servers: `${LOOPBACK}:${ports.coordinator}`, tls, ...treeAccess(secret) })
   const json = userToJson({
     grants: [{ role: 'admin', prefix: asKey('') }],
     record: await newRecord(PASSWORD),
@@ -76,7 +77,14 @@ afterAll(async () => {
 })
 
 function ask(port: number, path: string, more: object = {}): Promise<string> {
-  const requestOptions = { host: HOST, port, path, tls, authorization: memberAuthorization(secret), ...more }
+  const requestOptions = {
+    host: LOOPBACK,
+    port,
+    path,
+    tls,
+    authorization: memberAuthorization(secret),
+    ...more,
+  }
   return new Promise((resolve, reject) => {
     const request = httpGet(requestOptions, (response) => {
       let text = ''
@@ -90,7 +98,7 @@ function ask(port: number, path: string, more: object = {}): Promise<string> {
 }
 
 test('the native listener, by a password under TLS', async () => {
-  const who = { servers: [`${HOST}:${ports.native}`], cluster: 'test', user: 'ann', password: PASSWORD, tls }
+  const who = { servers: [`${LOOPBACK}:${ports.native}`], user: 'ann', password: PASSWORD, tls }
   // Retry, because the server may learn of the new user a moment after it was created.
   const client = await vi.waitFor(() => connect(who), { timeout: 60_000 })
   await client.put('greeting', 'hello')
@@ -102,7 +110,7 @@ test('the native listener, by a password under TLS', async () => {
 })
 
 test('the Redis listener, for ioredis and redis-cli', async () => {
-  const client = new Redis(ports.redis, HOST, {
+  const client = new Redis(ports.redis, LOOPBACK, {
     tls,
     username: 'ann',
     password: PASSWORD,
@@ -116,7 +124,7 @@ test('the Redis listener, for ioredis and redis-cli', async () => {
   const files = ['--tls', '--cacert', authority.cert, '--cert', member.cert, '--key', member.key]
   const { stdout } = await promisify(execFile)(
     'redis-cli',
-    ['-h', HOST, '-p', String(ports.redis), ...files, '--user', 'ann', 'strlen', 'greeting'],
+    ['-h', LOOPBACK, '-p', String(ports.redis), ...files, '--user', 'ann', 'strlen', 'greeting'],
     { env: { ...process.env, REDISCLI_AUTH: PASSWORD } },
   )
   expect(stdout.trim()).toBe('300000')
@@ -128,8 +136,8 @@ test('the ZooKeeper listener', async () => {
 })
 
 test('who has no secret may not change the ensemble, although at the same machine', async () => {
-  const unauthenticated = coordinator({ servers: `${HOST}:${ports.client}`, tls })
-  const row = `server.2=${HOST}:1:1:observer;${HOST}:1`
+  const unauthenticated = coordinator({ servers: `${LOOPBACK}:${ports.coordinator}`, tls })
+  const row = `server.2=${LOOPBACK}:1:1:observer;${LOOPBACK}:1`
   await expect(unauthenticated.reconfig({ joining: row })).rejects.toMatchObject({ code: 'NO_AUTH' })
   // Member 2 does not exist, so this request changes nothing and succeeds at once.
   await expect(operator.reconfig({ leaving: '2' })).resolves.toBeDefined()
@@ -138,8 +146,7 @@ test('who has no secret may not change the ensemble, although at the same machin
 
 test('catenary health sees every process, and how long its certificate lasts', async () => {
   const args = {
-    servers: `${HOST}:${ports.native}`,
-    cluster: 'test',
+    servers: `${LOOPBACK}:${ports.native}`,
     timeout: '20s',
     'secret-file': join(authority.directory, 'secret'),
     'tls-ca': authority.cert,
@@ -148,7 +155,7 @@ test('catenary health sees every process, and how long its certificate lasts', a
   }
   const { certificates, coordinators } = await lookAtAll(targetOf(args))
   expect(coordinators).toMatchObject([{ serves: true, version: packageVersion() }])
-  expect([...certificates.keys()]).toEqual([`coordinator ${HOST}:${ports.client}`, 'n1'])
+  expect([...certificates.keys()]).toEqual([`coordinator ${LOOPBACK}:${ports.coordinator}`, 'n1'])
   for (const days of certificates.values()) expect(days).toBeGreaterThanOrEqual(0)
 })
 
@@ -158,7 +165,7 @@ test('certificates are loaded again at SIGHUP, once by each process', () => {
 })
 
 test('http listeners; and nothing that the processes say holds a secret', async () => {
-  for (const port of [ports.admin, ports.http]) {
+  for (const port of cluster.httpPorts.values()) {
     expect(await ask(port, '/healthz', { authorization: null })).toBe('ok\n')
     await expect(ask(port, '/healthz', { tls: null })).rejects.toThrow()
     await expect(ask(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow()

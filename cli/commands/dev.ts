@@ -1,0 +1,100 @@
+import { resolve } from 'node:path'
+import type { DevStore } from '../../launcher/dev-store.ts'
+import { LOOPBACK } from '../../launcher/forwarder.ts'
+import { REPLICAS_MAX } from '../../launcher/test-store-messages.ts'
+import { UsageError } from '../arguments.ts'
+import { command } from '../command.ts'
+import { openLazyPage } from '../dev/lazy-page.ts'
+import { PlainLog } from '../dev/plain-log.ts'
+import { choosePorts, USUAL_PORTS } from '../dev/ports.ts'
+import { wholeWithin } from '../numbers.ts'
+import { number, textOr } from '../option-kinds.ts'
+import { logOption } from '../options.ts'
+import { note, say } from '../output.ts'
+import { runUntilSignal } from '../run.ts'
+
+export const devCommand = command({
+  command: 'dev',
+  describe: 'Run a whole, durable store in one process on this machine',
+  options: {
+    data: textOr('./catenary-data', 'Folder for the data. A store that is in it starts again'),
+    replicas: number(`Members of the chain, 1 to ${REPLICAS_MAX}. Default: as at the last start, or 1`),
+    port: number(`Port for the client and the commands. Default: ${USUAL_PORTS.port}`),
+    'redis-port': number(`Port for any Redis client. Default: ${USUAL_PORTS['redis-port']}`),
+    'page-port': number(`Port of the live page. Default: ${USUAL_PORTS['page-port']}`),
+    'http-port': number(`Port of /readyz, /metrics and /status. Default: ${USUAL_PORTS['http-port']}`),
+    'coordinator-port': number(`Port for ZooKeeper clients. Default: ${USUAL_PORTS['coordinator-port']}`),
+    'log-level': {
+      ...logOption['log-level'],
+      default: 'warn',
+      describe: 'How much to log, on standard error',
+    },
+  },
+  examples: {
+    '$0 dev': 'a store for connect(), redis-cli and catenary put',
+    '$0 dev --replicas 3': 'a chain of three; the page shows it',
+    '$0 dev --data ./other --port 7002': 'a second store',
+  },
+  epilogue: [
+    'Port 0 takes a free one. If a default port is taken, the next free one is used.',
+    'It listens on 127.0.0.1 only, and asks for no password. For other machines, use catenary node.',
+  ].join('\n'),
+  handler: async (args) => {
+    if (args.data === '') throw new UsageError('--data: name a folder')
+    if (args.replicas !== undefined) wholeWithin(args.replicas, '--replicas', 1, REPLICAS_MAX)
+    const ports = await choosePorts(args)
+    const log = new PlainLog()
+    const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
+      const { startDevStore } = await import('../../launcher/dev-store.ts')
+      const store = await startDevStore({
+        directory: resolve(args.data),
+        replicas: args.replicas,
+        ports: {
+          native: ports.port,
+          http: ports['http-port'],
+          redis: ports['redis-port'],
+          coordinator: ports['coordinator-port'],
+        },
+        logger,
+      })
+      const page = await openLazyPage(ports['page-port'], store, logger)
+      log.onReady()
+      for (const remark of remarksOn(args, store)) note(remark)
+      say(readyText(store, args.data, page.port))
+      return {
+        async stop() {
+          log.onStop()
+          await page.close()
+          await store.stop()
+        },
+      }
+    }
+    await runUntilSignal(args['log-level'], start, log)
+  },
+})
+
+/** Warns of the default ports that another program has, because clients without an address will go there. */
+function remarksOn(
+  given: Readonly<Record<'port' | 'redis-port' | 'coordinator-port', number | undefined>>,
+  { ports }: DevStore,
+): string[] {
+  const taken = [
+    ['port', ports.native, 'connect() and the commands need the URL below, for example in CATENARY_URL'],
+    ['redis-port', ports.redis, `Redis clients need port ${ports.redis}`],
+    ['coordinator-port', ports.coordinator, `ZooKeeper clients need port ${ports.coordinator}`],
+  ] as const
+  return taken
+    .filter(([option, port]) => given[option] === undefined && port !== USUAL_PORTS[option])
+    .map(([option, , advice]) => `Port ${USUAL_PORTS[option]} is taken, so ${advice}.`)
+}
+
+function readyText({ replicas, ports }: DevStore, directory: string, pagePort: number): string {
+  const chain = replicas === 1 ? '1 replica' : `a chain of ${replicas} replicas`
+  return [
+    `Catenary is ready: ${chain}, data in ${directory}. Ctrl-C stops it.`,
+    '',
+    `  client  await connect('catenary://${LOOPBACK}:${ports.native}')`,
+    `  Redis   redis-cli -u redis://${LOOPBACK}:${ports.redis}`,
+    `  page    http://${LOOPBACK}:${pagePort}/`,
+  ].join('\n')
+}

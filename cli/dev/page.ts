@@ -1,0 +1,16 @@
+/** The live page of `catenary dev`. This file is not in the bundle, and is loaded at the first visit. */
+import type { DevStore } from '../../launcher/dev-store.ts'
+import { LOOPBACK } from '../../launcher/forwarder.ts'
+import { type Lab, openLab } from '../../learn/page/serve/open-lab.ts'
+import { healthPage } from '../commands/health.ts'
+import { targetOf } from '../target/target.ts'
+
+/** Serves the page on a free port. */
+export function openDevPage({ ports, httpPorts }: DevStore): Promise<Lab> {
+  const names = new Map([...httpPorts].map(([name, port]) => [`${LOOPBACK}:${port}`, name]))
+  return openLab({
+    port: 0,
+    watch: { addresses: [...names.keys()], names },
+    health: () => healthPage(targetOf({ url: `catenary://${LOOPBACK}:${ports.native}`, timeout: '3s' })),
+  })
+}

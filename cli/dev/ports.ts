@@ -1,0 +1,66 @@
+/** Chooses the ports of `catenary dev`, on a machine where other programs may have the usual ones. */
+import { DEFAULT_PORT } from '../../client/url.ts'
+import { dial, LOOPBACK } from '../../launcher/forwarder.ts'
+import { isFree } from '../../launcher/free-ports.ts'
+import { UsageError } from '../arguments.ts'
+import { wholeWithin } from '../numbers.ts'
+
+/** The usual port of each option. */
+export const USUAL_PORTS = {
+  port: DEFAULT_PORT,
+  'redis-port': 6379,
+  'page-port': 8300,
+  'http-port': 8001,
+  'coordinator-port': 2181,
+} as const
+
+type PortOption = keyof typeof USUAL_PORTS
+
+/** How many ports are tried, beginning with the usual one. */
+const TRIES = 20
+
+/**
+ * Returns the port of each option. If an option was not given and its usual port is taken, it gets the next
+ * free one, which is likely to be the same at the next start.
+ *
+ * @throws if a port that was given is taken, or was given twice.
+ */
+export async function choosePorts(
+  given: Readonly<Record<PortOption, number | undefined>>,
+  usual: Readonly<Record<PortOption, number>> = USUAL_PORTS,
+): Promise<Record<PortOption, number>> {
+  const options = Object.keys(USUAL_PORTS) as PortOption[]
+  const ports: Record<PortOption, number> = { ...usual }
+  const chosen = new Map<number, PortOption>()
+  for (const option of options) {
+    const port = given[option]
+    if (port === undefined) continue
+    ports[option] = wholeWithin(port, `--${option}`, 0, 65_535)
+    if (port === 0) continue
+    if (chosen.has(port)) throw new UsageError(`--${chosen.get(port)} and --${option} are both ${port}`)
+    if (!(await isUnused(port)))
+      throw new Error(`--${option} ${port} is in use or not permitted: name another, or 0 for a free one`)
+    chosen.set(port, option)
+  }
+  for (const option of options.filter((option) => given[option] === undefined)) {
+    ports[option] = await firstUnused(usual[option], chosen)
+    chosen.set(ports[option], option)
+  }
+  return ports
+}
+
+async function firstUnused(usual: number, chosen: ReadonlyMap<number, unknown>): Promise<number> {
+  for (let port = usual; port < usual + TRIES; port++)
+    if (!chosen.has(port) && (await isUnused(port))) return port
+  return 0
+}
+
+/**
+ * It is not enough that we can listen. On macOS we can do that beside a program that listens on all
+ * addresses, and would then take its clients away.
+ */
+async function isUnused(port: number): Promise<boolean> {
+  const socket = await dial(port)
+  socket?.destroy()
+  return socket === null && (await isFree(port, LOOPBACK))
+}

@@ -1,0 +1,49 @@
+/** The messages between a test (testing.ts) and the process that runs its store (test-store-process.ts). */
+
+/** The most data servers that `catenary dev` and `startStore` start. */
+export const REPLICAS_MAX = 7
+
+/** One data server of a test store. */
+export interface TestMember {
+  /** `n1`, `n2` and so on. */
+  readonly name: string
+  /**
+   * Its position in the chain. The only member of a chain is `head`, and is its tail, too. A killed server is
+   * `down`. A server that runs but does not serve in the chain is `waiting`.
+   */
+  readonly role: 'head' | 'middle' | 'tail' | 'waiting' | 'down'
+  /** The URL of this server alone. It stays the same across restarts. */
+  readonly url: string
+  /** The URL of this server's own Redis port. It stays the same across restarts. */
+  readonly redisUrl: string
+  /** The id of its process, or null while it is down. */
+  readonly pid: number | null
+}
+
+export interface StoreFacts {
+  readonly url: string
+  readonly redisUrl: string
+  readonly coordinatorAddress: string
+  readonly directory: string
+}
+
+/** The calls that the store's process answers. */
+export interface StoreCalls {
+  start(replicas: number): Promise<StoreFacts>
+  members(): Promise<TestMember[]>
+  kill(member: string): Promise<string>
+  restart(member: string | null): Promise<void>
+  settled(): Promise<void>
+}
+
+export interface StoreRequest {
+  readonly id: number
+  readonly call: keyof StoreCalls
+  readonly argument: unknown
+}
+
+export interface StoreReply {
+  readonly id: number
+  readonly result?: unknown
+  readonly error?: string
+}
