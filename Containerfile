@@ -1,4 +1,4 @@
-# One image for coordinators, data servers and all commands:
+# One image for nodes, coordinators, data servers and all commands:
 #   docker build -t catenary -f Containerfile .
 #   docker run --rm catenary --help
 FROM node:20-slim AS build
@@ -16,7 +16,8 @@ COPY --from=build /catenary/package.json ./
 COPY --from=build /catenary/node_modules ./node_modules
 COPY --from=build /catenary/dist ./dist
 # A new volume takes over the owner of the folder where it is mounted.
-RUN mkdir /data /secret && chown node:node /data /secret && chmod 700 /data /secret
+RUN mkdir /data /join && chown node:node /data /join && chmod 700 /data /join
+RUN chmod +x dist/cli/main.js && ln -s /catenary/dist/cli/main.js /usr/local/bin/catenary
 USER node
 VOLUME /data
 ENTRYPOINT ["node", "dist/cli/main.js"]

@@ -1,119 +1,66 @@
-# Three coordinators and four data servers (one of them a spare) on one machine, in the image that Containerfile makes:
+# Three nodes on one machine, in the image that Containerfile makes:
 #   docker compose -f deploy/compose.yaml up -d
-#   docker compose -f deploy/compose.yaml exec n1 node dist/cli/main.js status
-#   docker compose -f deploy/compose.yaml exec n1 node dist/cli/main.js user add ann write:users/
-# For trying it out. In production, each process belongs on a machine, or at least a disk, of its own.
+#   docker compose -f deploy/compose.yaml exec n1 catenary health
+#   docker compose -f deploy/compose.yaml exec n1 catenary user add ann write:users/
+# This is for a trial. In production, each node belongs on a machine of its own.
 name: catenary
 
-x-process: &process
+x-node: &node
   image: catenary
-  build: &build
+  build:
     context: ..
     dockerfile: Containerfile
-  restart: on-failure
-  stop_grace_period: 60s
-  ulimits:
-    nofile: ${CATENARY_NOFILE:-65536}
-    nproc: 4096
-  depends_on:
-    secret:
-      condition: service_completed_successfully
-  environment:
-    # For the commands that are run inside of the containers, too.
-    CATENARY_SECRET_FILE: /secret/cluster.secret
-    CATENARY_COORDINATOR: coordinator-1:2181,coordinator-2:2181,coordinator-3:2181
-    CATENARY_SERVERS: n1:7001,n2:7001,n3:7001,n4:7001
-
-x-coordinator: &coordinator
-  <<: *process
-  entrypoint:
-    - node
-    - --max-semi-space-size=8
-    - --heap-growing-percent=70
-    - dist/cli/main.js
-    - coordinator
-    - run
-    - --members=coordinator-1=coordinator-1:2881:2181,coordinator-2=coordinator-2:2881:2181,coordinator-3=coordinator-3:2881:2181
-    - --http-port=9001
-    - --data=/data
-  healthcheck:
-    test: >-
-      node -e 'fetch("http://" + os.hostname() + ":9001/readyz").then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))'
-    interval: 5s
-    start_period: 20s
-
-x-server: &server
-  <<: *process
   entrypoint:
     - node
     - --max-semi-space-size=8
     - --no-allocation-site-pretenuring
     - --no-parallel-scavenge
     - dist/cli/main.js
-    - server
-    - --port=7001
-    - --http-port=8001
+    - node
     - --data=/data
+  # These variables are for the commands that you run inside a container.
+  environment:
+    CATENARY_URL: catenary://n1,n2,n3
+    CATENARY_SECRET_FILE: /data/cluster.secret
+  # The check does not ask /readyz: after a restart of all nodes, n1 is not ready until n2 runs, which waits for n1.
   healthcheck:
     test: >-
-      node -e 'fetch("http://" + os.hostname() + ":8001/readyz").then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))'
+      node -e 'fetch("http://" + os.hostname() + ":8001/healthz").then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))'
     interval: 5s
     start_period: 20s
+  restart: on-failure
+  stop_grace_period: 60s
+  ulimits:
+    nofile: ${CATENARY_NOFILE:-65536}
+    nproc: 4096
 
+# n1 keeps a token in the volume `join`, where the others read it. They start one after another, because nodes get
+# their names in the order in which they join.
 services:
-  # Makes the secret that all processes share; then it ends.
-  secret:
-    image: catenary
-    build: *build
-    entrypoint:
-      - sh
-      - -c
-      - test -s /secret/cluster.secret || (umask 077 && node dist/cli/main.js secret > /secret/cluster.secret)
-    volumes: [secret:/secret]
-
-  coordinator-1:
-    <<: *coordinator
-    hostname: coordinator-1
-    command: [--id=coordinator-1]
-    volumes: [secret:/secret:ro, coordinator-1:/data]
-  coordinator-2:
-    <<: *coordinator
-    hostname: coordinator-2
-    command: [--id=coordinator-2]
-    volumes: [secret:/secret:ro, coordinator-2:/data]
-  coordinator-3:
-    <<: *coordinator
-    hostname: coordinator-3
-    command: [--id=coordinator-3]
-    volumes: [secret:/secret:ro, coordinator-3:/data]
-
   n1:
-    <<: *server
+    <<: *node
     hostname: n1
-    command: [--id=n1, --host=n1]
-    volumes: [secret:/secret:ro, n1:/data]
+    command: [--host=n1, --token-file=/join/token]
+    volumes: [n1:/data, join:/join]
   n2:
-    <<: *server
+    <<: *node
     hostname: n2
-    command: [--id=n2, --host=n2]
-    volumes: [secret:/secret:ro, n2:/data]
+    command: [--host=n2, --join-file=/join/token]
+    volumes: [n2:/data, join:/join:ro]
+    depends_on:
+      n1:
+        condition: service_healthy
   n3:
-    <<: *server
+    <<: *node
     hostname: n3
-    command: [--id=n3, --host=n3]
-    volumes: [secret:/secret:ro, n3:/data]
-  n4:
-    <<: *server
-    hostname: n4
-    command: [--id=n4, --host=n4]
-    volumes: [secret:/secret:ro, n4:/data]
+    command: [--host=n3, --join-file=/join/token]
+    volumes: [n3:/data, join:/join:ro]
+    depends_on:
+      n2:
+        condition: service_healthy
 
 volumes:
-  secret:
-  coordinator-1:
-  coordinator-2:
-  coordinator-3:
+  join:
   n1:
   n2:
   n3:
-  n4:

@@ -1,4 +1,4 @@
-# Three coordinators, one on each machine, and spread over zones. See docs/OPERATIONS.md, "In containers".
+# Three coordinators, one on each machine, and spread over zones. See docs/OPERATIONS.md, "Large clusters".
 apiVersion: v1
 kind: Service
 metadata:
@@ -58,6 +58,15 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: *labels
+      initContainers:
+        # Kubernetes lets the group read a mounted secret, and processes refuse such a file. So they get a private copy.
+        - name: secret
+          image: catenary
+          command: [install, --mode=600, /mounted/cluster.secret, /secret/cluster.secret]
+          securityContext: &least { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+          volumeMounts:
+            - { name: mounted-secret, mountPath: /mounted, readOnly: true }
+            - { name: secret, mountPath: /secret }
       containers:
         - name: coordinator
           image: catenary
@@ -83,12 +92,14 @@ spec:
           resources:
             requests: { cpu: 250m, memory: 512Mi }
             limits: { memory: 1Gi }
-          securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+          securityContext: *least
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secret, mountPath: /secret, readOnly: true }
       volumes:
         - name: secret
+          emptyDir: { medium: Memory }
+        - name: mounted-secret
           secret: { secretName: catenary, defaultMode: 288 } # 0440
   volumeClaimTemplates:
     - metadata:

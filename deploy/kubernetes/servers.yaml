@@ -1,4 +1,4 @@
-# Four data servers, one of them a spare. See docs/OPERATIONS.md, "In containers".
+# Four data servers, one of them a spare. See docs/OPERATIONS.md, "Large clusters".
 apiVersion: v1
 kind: Service
 metadata:
@@ -97,6 +97,14 @@ spec:
           securityContext: &least { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: config, mountPath: /config }
+        # Kubernetes lets the group read a mounted secret, and processes refuse such a file. So they get a private copy.
+        - name: secret
+          image: catenary
+          command: [install, --mode=600, /mounted/cluster.secret, /secret/cluster.secret]
+          securityContext: *least
+          volumeMounts:
+            - { name: mounted-secret, mountPath: /mounted, readOnly: true }
+            - { name: secret, mountPath: /secret }
       containers:
         - name: server
           image: catenary
@@ -136,6 +144,8 @@ spec:
         - name: config
           emptyDir: {}
         - name: secret
+          emptyDir: { medium: Memory }
+        - name: mounted-secret
           secret: { secretName: catenary, defaultMode: 288 } # 0440
   volumeClaimTemplates:
     - metadata:

@@ -37,8 +37,7 @@ const options = { cwd: ROOT, env, maxBuffer: 2 ** 28 }
 const podman = async (...words: string[]) => (await run('podman', words, options)).stdout
 const compose = (...words: string[]) =>
   run('podman-compose', ['-p', 'catenary-test', '-f', 'deploy/compose.yaml', ...words], options)
-const catenary = async (...words: string[]) =>
-  podman('exec', 'catenary-test_n1_1', 'node', 'dist/cli/main.js', ...words)
+const catenary = async (...words: string[]) => podman('exec', 'catenary-test_n1_1', 'catenary', ...words)
 
 beforeAll(async () => {
   writeFileSync(env.CONTAINERS_CONF, SETTINGS)
@@ -60,18 +59,20 @@ afterAll(async () => {
 }, STORY_MS)
 
 test.skipIf(missing.length > 0)(
-  'the compose file starts a cluster, whose processes are not root, and which replaces a lost server',
+  'the compose file starts three nodes that are not root, and that survive the loss of one and a restart of all',
   async () => {
     await compose('up', '--detach')
-    const chainIs = async (shape: RegExp) => expect(await catenary('status')).toMatch(shape)
-    await vi.waitFor(() => chainIs(/epoch \d+: n\d -> n\d -> n\d\n/), PATIENCE)
+    const untilHealthy = () => vi.waitFor(() => catenary('health'), PATIENCE)
+    await untilHealthy()
+    expect(await catenary('status')).toMatch(/epoch \d+: n\d -> n\d -> n\d\n/)
     expect(await podman('exec', 'catenary-test_n1_1', 'id', '--user')).toBe('1000\n')
     await catenary('put', 'greeting', 'hello')
     await podman('kill', 'catenary-test_n2_1')
-    // The spare replaces the lost server.
-    await vi.waitFor(() => chainIs(/epoch \d+: n[134] -> n[134] -> n[134]\n/), PATIENCE)
     expect(await catenary('get', 'greeting')).toBe('hello\n')
     await catenary('put', 'greeting', 'good day')
+    await compose('down')
+    await compose('up', '--detach')
+    await untilHealthy()
     expect(await catenary('get', 'greeting')).toBe('good day\n')
   },
   STORY_MS,
