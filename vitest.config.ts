@@ -103,6 +103,7 @@ const LONGER = [
     'proxy-moves',
     'compaction',
     'sites',
+    'examples',
   ].map((name) => `test/cluster/${name}.test.ts`),
 ]
 const skipped = process.env['CATENARY_TEST_LONG'] === undefined ? LONGER : []

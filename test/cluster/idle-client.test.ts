@@ -32,7 +32,7 @@ async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<voi
 
   spare.start()
   await until('the spare runs', async () => (await cluster.serverStatus(spare.name))?.admitted === true)
-  await new Operator(cluster).type(`npx catenary chain drain ${old}`)
+  await new Operator(cluster).type(`catenary chain drain ${old}`)
   await cluster.process(old).stop()
   expect((await client.get('k'))?.text()).toBe('before')
 }

@@ -1,24 +1,7 @@
-/** Runs the commands of docs/OPERATIONS.md exactly as they are written there. */
+/** Checks what docs/OPERATIONS.md says about a drain that has to wait. */
 import { expect, test } from 'vitest'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
-
-test(
-  'a rolling upgrade: each command of the snippet succeeds, and the chain never has a member less',
-  { timeout: STORY_TIMEOUT_MS },
-  () =>
-    withCluster({ servers: 4 }, async ({ cluster }) => {
-      await cluster.untilWhole()
-      const operator = new Operator(cluster)
-      const commands = commandsBelow('### Rolling upgrade')
-      expect(commands.length).toBeGreaterThanOrEqual(6)
-      for (const command of commands) {
-        await operator.type(command)
-        if (command.includes('chain drain')) expect(await membersOf(cluster)).not.toContain('n1')
-        if (command.includes('chain ')) expect(await cluster.isWhole()).toBe(true)
-      }
-    }),
-)
 
 test(
   'draining without a spare: the command waits, says for what, and a new server ends the waiting',

@@ -156,7 +156,6 @@ test('two sites: each is lost, and returns', { timeout: 2 * STORY_TIMEOUT_MS }, 
       (await catenary(['health', ...places])).stdout.includes('c0 has 0 of 1 members in site b'),
     )
     await follow('### A site without the majority is lost')
-    cluster.process('n4').start()
     await becomes('aab')
 
     await lose('a')

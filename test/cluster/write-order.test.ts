@@ -97,10 +97,10 @@ test(
         await during('the start', async () => {})
         for (const chain of ['c1', 'c0'])
           await during(`a move to ${chain}`, () =>
-            operator.type(`npx catenary slots move ${slotOf(asKey(TAG))} --to ${chain}`),
+            operator.type(`catenary slots move ${slotOf(asKey(TAG))} --to ${chain}`),
           )
         const [, next = ''] = await membersOf(cluster)
-        await during('move-head', () => operator.type(`npx catenary chain move-head c0 --to ${next}`))
+        await during('move-head', () => operator.type(`catenary chain move-head c0 --to ${next}`))
         await writers.get(next)?.stop()
         writers.delete(next)
         await during('a restart', () => operator.type(`systemctl restart catenary-server@${next}`))

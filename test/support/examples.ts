@@ -2,13 +2,14 @@
  * Reads the examples of a Markdown page. An example is a code block in the language `sh`, `js` or `ts`.
  *
  * - A command runs on 10.0.0.1, unless it has `--host 10.0.0.N` or the comment `# on 10.0.0.N`. On a line of
- *   its own, that comment holds for the rest of the block.
+ *   its own, that comment holds for the commands below it, and so does `# On every machine`.
  * - A block is not run if the line above it is `<!-- not run: the reason -->`.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 export const FIRST_HOST = '10.0.0.1'
+export const HOSTS = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`)
 
 export interface Command {
   readonly host: string
@@ -55,12 +56,17 @@ export function exampleBelow(text: string, page = 'docs/OPERATIONS.md'): Example
 
 export function commandsOf({ code }: Example): Command[] {
   const commands: Command[] = []
-  let current = FIRST_HOST
+  let current = [FIRST_HOST]
   for (const line of code.replaceAll(/\\\n\s*/g, '').split('\n')) {
     const text = line.replace(COMMENT, '').trim()
     const named = /# on (10\.0\.0\.\d)\b/i.exec(line)?.[1] ?? /--host (10\.0\.0\.\d)\b/.exec(text)?.[1]
-    if (text === '') current = named ?? current
-    else commands.push({ host: named ?? current, text })
+    const hosts = named !== undefined ? [named] : /# on every machine/i.test(line) ? HOSTS : current
+    if (text === '') current = hosts
+    else commands.push(...hosts.map((host) => ({ host, text })))
   }
   return commands
 }
+
+/** Tells whether a command runs until it is stopped. A reader gives it a terminal of its own. */
+export const keepsRunning = (command: string): boolean =>
+  /^(npx )?catenary (dev|lab|watch|znode watch|(node|server|coordinator|manager)(?= --))( |$)/.test(command)

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { type Heal, Network } from '../../sim/torture/network.ts'
 import { builtEntry } from './cluster.ts'
+import { HOSTS } from './examples.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
-const ADDRESSES = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`)
 /** The shell of each command saves its variables in this file, and the next one on that host reads them. */
 const VARIABLES = '"$HOME/.variables"'
 
@@ -67,14 +67,17 @@ export class Hosts {
   }
 
   static async open(): Promise<Hosts> {
-    const network = await Network.open(ADDRESSES)
-    for (const address of ADDRESSES) await network.assign(address, address)
+    const network = await Network.open(HOSTS)
+    for (const address of HOSTS) await network.assign(address, address)
     const hosts = new Hosts(network)
     hosts.#install()
     return hosts
   }
 
-  /** Installs both packages above the home directories, where Node.js and npx find them. */
+  /**
+   * Installs both packages above the home directories, where Node.js and npx find them. The hosts run no
+   * sshd, so `scp FILE HOST:` is a local copy.
+   */
   #install(): void {
     const modules = join(this.directory, 'node_modules')
     mkdirSync(join(modules, '.bin'), { recursive: true })
@@ -82,7 +85,9 @@ export class Hosts {
     symlinkSync(join(ROOT, 'client'), join(modules, 'catenary-client'))
     const program = `#!/bin/sh\nexec node ${builtEntry()} "$@"\n`
     writeFileSync(join(modules, '.bin', 'catenary'), program, { mode: 0o755 })
-    for (const address of ADDRESSES) mkdirSync(this.home(address))
+    const copy = `#!/bin/sh\nexec cp -p "$1" "${this.directory}/$(echo "$2" | tr : /)"\n`
+    writeFileSync(join(modules, '.bin', 'scp'), copy, { mode: 0o755 })
+    for (const address of HOSTS) mkdirSync(this.home(address))
   }
 
   home(host: string): string {
@@ -124,7 +129,7 @@ export class Hosts {
    */
   async powerOff(host: string): Promise<Heal> {
     const heals: Heal[] = []
-    for (const other of ADDRESSES.filter((address) => address !== host))
+    for (const other of HOSTS.filter((address) => address !== host))
       heals.push(await this.#network.cut(host, other), await this.#network.cut(other, host))
     await Promise.all(this.jobsOn(host).map((job) => job.end('SIGKILL')))
     return async () => {

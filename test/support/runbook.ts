@@ -1,29 +1,26 @@
-/** Runs the commands of docs/OPERATIONS.md exactly as they are written there. */
+/**
+ * Types commands of docs/OPERATIONS.md at a local cluster, for tests that look inside the cluster meanwhile.
+ * reader.ts runs the same examples on separate hosts.
+ */
 
 import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { LocalProcess } from '../../launcher/local-process.ts'
 import { builtEntry } from './cluster.ts'
+import { commandsOf, exampleBelow, keepsRunning } from './examples.ts'
 
-const RUNBOOK = readFileSync(join(import.meta.dirname, '..', '..', 'docs', 'OPERATIONS.md'), 'utf8')
 const COMMAND_TIMEOUT_MS = 60_000
 
-/** Returns the commands of the first shell snippet after `text`, one per line, without comments. */
-export function commandsBelow(text: string): string[] {
-  const from = RUNBOOK.indexOf(text)
-  if (from < 0) throw new Error(`docs/OPERATIONS.md has no "${text}"`)
-  const snippet = /```sh\n([\s\S]*?)```/.exec(RUNBOOK.slice(from))?.[1] ?? ''
-  const lines = snippet.split('\n').map((line) => line.replace(/(^|\s+)#.*$/, ''))
-  return lines.filter((line) => line !== '')
-}
+/** Returns the commands of the first example after `text` in docs/OPERATIONS.md. */
+export const commandsBelow = (text: string): string[] =>
+  commandsOf(exampleBelow(text)).map((command) => command.text)
 
 /** A shell in which the machines of the runbook are the processes of this cluster. */
 export class Operator {
   readonly #cluster: LocalCluster
-  /** The commands that were started with `&`. */
+  /** The commands that keep running. */
   readonly #jobs: LocalProcess[] = []
 
   constructor(cluster: LocalCluster) {
@@ -34,7 +31,7 @@ export class Operator {
     const [, verb, unit] = /^systemctl (start|stop|restart) catenary-\w+@(\S+)$/.exec(command) ?? []
     if (unit === undefined) {
       const here = this.#withLocalAddresses(command)
-      return here.endsWith(' &') ? this.#startJob(here) : this.#run(here)
+      return keepsRunning(here) ? this.#startJob(here) : this.#run(here)
     }
     // Like systemctl, return as soon as the process has started, without waiting until it is ready.
     if (verb !== 'start') await this.#cluster.process(unit).stop()
@@ -53,8 +50,6 @@ export class Operator {
       const local: Record<string, number> = {
         2181: cluster.port(`coordinator-${n}`),
         2881: cluster.peerPort(`coordinator-${n}`),
-        8001: cluster.httpPort(`n${n}`),
-        9001: cluster.httpPort(`coordinator-${n}`),
       }
       return `127.0.0.1${ports.replaceAll(/\d+/g, (port) => String(local[port]))}`
     })
@@ -63,7 +58,7 @@ export class Operator {
   #startJob(command: string): void {
     const { logDirectory, options } = this.#cluster
     const name = `job-${this.#jobs.length + 1}`
-    const words = command.split(' ').slice(2, -1)
+    const words = command.split(' ').slice(1)
     const args = [...words.map((word) => word.replace(/^\./, options.directory)), '--http-port', '0']
     const job = new LocalProcess({
       name,
@@ -77,8 +72,8 @@ export class Operator {
 
   async #run(command: string): Promise<void> {
     const { coordinatorAddresses, clientServers, options } = this.#cluster
-    const npx = `npx() { shift; ${process.execPath} ${builtEntry()} "$@"; }`
-    await promisify(execFile)('bash', ['-euc', `${npx}; ${command}`], {
+    const program = `catenary() { ${process.execPath} ${builtEntry()} "$@"; }`
+    await promisify(execFile)('bash', ['-euc', `${program}; ${command}`], {
       cwd: options.directory,
       env: {
         ...process.env,

@@ -1,0 +1,218 @@
+/**
+ * Runs every example of README.md and docs/OPERATIONS.md as it is printed, on hosts in network namespaces.
+ * test/support/examples.ts says how a page names the host of a command.
+ *
+ * Each section of OPERATIONS gets new hosts with the three nodes of its first example, unless `STARTS` says
+ * otherwise. After each example the cluster must be healthy, and must still have its data.
+ */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { until } from '../support/cluster.ts'
+import { type Example, exampleBelow, examplesOf, FIRST_HOST, HOSTS } from '../support/examples.ts'
+import { type Reader, withReader } from '../support/reader.ts'
+
+const PATIENCE = { timeout: 1_800_000 }
+const isRoot = process.platform === 'linux' && process.getuid?.() === 0
+if (!isRoot) console.warn('the examples are not run, because only root on Linux may make network namespaces')
+
+type Step = (reader: Reader) => Promise<unknown>
+
+/** Makes a step that follows the examples below these texts of OPERATIONS. */
+const follow =
+  (...texts: string[]): Step =>
+  async (reader) => {
+    for (const text of texts) await reader.follow(exampleBelow(text))
+  }
+
+const nothing: Step = async () => {}
+const threeNodes = follow('## Three machines', '### One address')
+const coordinators = follow('**The secret.**', '**The coordinators.**')
+const largeCluster = follow('**The secret.**', '**The coordinators.**', '**The data servers.**')
+
+async function nodes(reader: Reader, count: number): Promise<void> {
+  await threeNodes(reader)
+  for (const host of HOSTS.slice(3, count))
+    await reader.type(`catenary node --data ./data --host ${host} --join <token>`, host)
+}
+
+/** Kills all processes of these hosts at once. */
+async function crash({ hosts }: Reader, ...addresses: string[]): Promise<void> {
+  await Promise.all(addresses.flatMap((host) => hosts.jobsOn(host)).map((job) => job.end('SIGKILL')))
+}
+
+/** The cluster with which a section begins, by the section's title. */
+const STARTS: Readonly<Record<string, Step>> = {
+  'Three machines': nothing,
+  'Large clusters': nothing,
+  'Growing and shrinking': (reader) => nodes(reader, 5),
+  'Adding, draining, replacing data servers': (reader) => nodes(reader, 4),
+  'Losing coordinators': largeCluster,
+  'Two or three sites': coordinators,
+  'A chain is down': largeCluster,
+  async 'Apache ZooKeeper as the ensemble'(reader) {
+    // Our coordinators stand in for it, without their managers. apache-zookeeper.test.ts uses the real one.
+    for (const host of HOSTS) await reader.type('export CATENARY_MANAGER=false', host)
+    await coordinators(reader)
+  },
+}
+
+interface Scene {
+  /** Causes the situation for which the example is written. */
+  readonly before?: Step
+  /** Does what the text tells the reader to do afterwards. */
+  readonly after?: Step
+  /** The example leaves the cluster incomplete, or the reader has not logged in yet. */
+  readonly isUnfinished?: true
+  readonly prints?: RegExp
+}
+
+const putGreeting: Step = async (reader) => {
+  await reader.untilHealthy()
+  await reader.type('catenary put greeting hello')
+}
+
+async function forgetCluster(reader: Reader): Promise<void> {
+  await crash(reader, ...HOSTS)
+  for (const host of HOSTS) await reader.type('rm -rf data n? coordinator-? cluster.secret .variables', host)
+}
+
+/** Scenes, by a text that stands above their example. */
+const SCENES: Readonly<Record<string, Scene>> = {
+  '## Three machines': { isUnfinished: true },
+  'Give each application': { prints: /hello\nhello\n$/ },
+  '## A machine fails': { before: ({ hosts }) => hosts.powerOff('10.0.0.3') },
+  '**The secret.**': { isUnfinished: true },
+  '**The coordinators.**': { isUnfinished: true },
+  '**To restore it,**': {
+    async before(reader) {
+      await forgetCluster(reader)
+      await follow('## Three machines')(reader)
+      await reader.type('catenary login catenary://admin@10.0.0.1 --password-file data/admin.password')
+    },
+  },
+  '**Replace a coordinator**': {
+    after: (reader) => reader.stop('catenary-coordinator@coordinator-3', '10.0.0.3'),
+  },
+  '### A majority is lost for good': {
+    async before(reader) {
+      await forgetCluster(reader)
+      await threeNodes(reader)
+      await crash(reader, '10.0.0.2', '10.0.0.3')
+    },
+    isUnfinished: true,
+  },
+  '### All coordinators are lost': {
+    async before(reader) {
+      await forgetCluster(reader)
+      await reader.type('catenary logout')
+      await largeCluster(reader)
+      await Promise.all(reader.running('catenary coordinator').map((job) => job.end('SIGKILL')))
+      for (const host of HOSTS) await reader.type('rm -rf coordinator-?', host)
+      await follow('**The coordinators.**')(reader)
+    },
+  },
+  '## Two or three sites': { after: putGreeting },
+  '### A site without the majority is lost': {
+    async before(reader) {
+      await reader.type('catenary settings --placement a:2,b:1')
+      await reader.untilHealthy()
+      await crash(reader, '10.0.0.3', '10.0.0.4')
+    },
+  },
+  '### The site with the majority is lost': {
+    before: (reader) => crash(reader, '10.0.0.1', '10.0.0.2'),
+    isUnfinished: true,
+  },
+  '## A chain is down': {
+    async before(reader) {
+      // n2 leaves the chain, and returns when all others have died.
+      await reader.stop('catenary-server@n2', '10.0.0.2')
+      await reader.type('catenary put later value')
+      await Promise.all(reader.running('catenary server').map((job) => job.end('SIGKILL')))
+      await reader.type('systemctl start catenary-server@n2', '10.0.0.2')
+      await reader.type(
+        'until [ "$(catenary znode ls /catenary/servers | grep -c n)" = 1 ]; do sleep 1; done',
+      )
+      await reader.type('until curl -fs http://10.0.0.2:8001/healthz; do sleep 1; done')
+      reader.answer = 'c0'
+    },
+    async after(reader) {
+      for (const n of [1, 3, 4]) await reader.type(`systemctl start catenary-server@n${n}`, `10.0.0.${n}`)
+    },
+  },
+  '## Apache ZooKeeper as the ensemble': { after: putGreeting },
+}
+
+const isRun = ({ reasonNotRun }: Example) => reasonNotRun === null
+const OPERATIONS = examplesOf('docs/OPERATIONS.md').filter(isRun)
+const SECTIONS = [...new Set(OPERATIONS.map(({ section }) => section))]
+
+test('each start and each scene belongs to an example', () => {
+  expect(SECTIONS).toEqual(expect.arrayContaining(Object.keys(STARTS)))
+  for (const text of Object.keys(SCENES)) expect(exampleBelow(text).reasonNotRun).toBeNull()
+})
+
+describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
+  test('README', () =>
+    withReader(async (reader) => {
+      for (const example of examplesOf('README.md').filter(isRun)) await reader.follow(example)
+    }))
+
+  test.for(SECTIONS)('OPERATIONS: %s', (section) =>
+    withReader(async (reader) => {
+      await (STARTS[section] ?? threeNodes)(reader)
+      for (const example of OPERATIONS.filter((one) => one.section === section)) {
+        const scene = Object.entries(SCENES).find(([text]) => example.introduction.includes(text))?.[1] ?? {}
+        await scene.before?.(reader)
+        expect(await reader.follow(example)).toMatch(scene.prints ?? '')
+        await scene.after?.(reader)
+        if (scene.isUnfinished) continue
+        await reader.untilHealthy()
+        expect(await reader.type('catenary get greeting')).toBe('hello\n')
+      }
+    }),
+  )
+
+  test('each of three machines loses power in turn, and a client that knows one address goes on', () =>
+    withReader(async (reader) => {
+      await threeNodes(reader)
+      const { hosts } = reader
+      await reader.type('scp data/admin.password 10.0.0.4:')
+      writeFileSync(join(hosts.home('10.0.0.4'), 'count.mjs'), COUNTING_CLIENT)
+      const client = hosts.start(
+        '10.0.0.4',
+        `node count.mjs "catenary://admin:$(cat admin.password)@${FIRST_HOST}"`,
+      )
+      const untilItCounts = async () => {
+        const lines = () => client.output.split('\n').length
+        const goal = lines() + 20
+        await until('the client counts', () => !client.isRunning || lines() > goal)
+        expect(client.isRunning, client.output).toBe(true)
+      }
+      for (const host of HOSTS.slice(0, 3)) {
+        await untilItCounts()
+        const powerOn = await hosts.powerOff(host)
+        await untilItCounts()
+        await powerOn()
+        await reader.type('systemctl start catenary', host)
+        await reader.untilHealthy()
+      }
+      await untilItCounts()
+    }))
+})
+
+/** Ends with an error if an operation fails, or if an increment is lost or happens twice. */
+const COUNTING_CLIENT = `
+import assert from 'node:assert'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect } from 'catenary'
+
+const client = await connect(process.argv[2], { timeoutMs: 60_000 })
+for (let count = 1; ; count++) {
+  await client.increment('count')
+  assert.equal((await client.get('count')).text(), String(count))
+  console.log(count)
+  await sleep(20)
+}
+`
