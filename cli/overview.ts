@@ -5,8 +5,7 @@ const TASKS = [
   {
     task: 'Start a store',
     rows: [
-      [['dev'], 'Run a whole store on this machine, in one process'],
-      [['demo'], 'Kill servers under load, and count what was lost'],
+      [['dev'], 'Run a whole store here, in one process'],
       [['node'], 'Run one machine of a cluster of three or more'],
       [['server', 'coordinator', 'manager'], 'Run one process of a large cluster'],
       [['nats-gateway'], 'Serve the store to plain NATS clients'],
@@ -41,6 +40,7 @@ const TASKS = [
   {
     task: 'Learn, compare and test',
     rows: [
+      [['demo'], 'Kill servers under load, and count what was lost'],
       [['lab'], 'See the protocol work, in your browser'],
       [['compare'], 'Measure chain and quorum on your own workload'],
       [['sim', 'explore', 'torture'], 'Test simulated or real clusters under faults'],

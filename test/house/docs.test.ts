@@ -11,7 +11,9 @@ const pagesIn = (folder: string): string[] =>
 const FOLDER_READMES = readdirSync(ROOT)
   .map((folder) => join(folder, 'README.md'))
   .filter((path) => existsSync(join(ROOT, path)))
-const PAGES = [...new Set(['README.md', ...FOLDER_READMES, ...pagesIn('docs'), ...pagesIn('docs/architecture')])]
+const PAGES = [
+  ...new Set(['README.md', ...FOLDER_READMES, ...pagesIn('docs'), ...pagesIn('docs/architecture')]),
+]
 
 test.each(PAGES)('%s: links lead to files', (page) => {
   for (const [, target = ''] of read(page).matchAll(/\]\(([^)#\s:]+)(?:#[^)\s]*)?\)/g))
