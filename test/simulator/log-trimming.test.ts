@@ -58,19 +58,17 @@ async function begin(replication: Replication) {
   return { cluster, put, expectTrimmed, cutPower, mute }
 }
 
-test.each(['craq', 'primary-backup', 'raft', 'abd', 'hermes'] as const)(
-  'a chain that is idle after a restart: %s',
-  async (replication) => {
-    const { cluster, expectTrimmed, cutPower } = await begin(replication)
-    await cluster.seconds(6)
-    for (const server of cluster.servers) await cutPower(server)
-    expect(await cluster.until(() => cluster.isWhole)).toBe(true)
-    await expectTrimmed(cluster.server('n1'))
-    await cutPower(cluster.server('n1'))
-    await cluster.seconds(5)
-    expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
-  },
-)
+// With the other protocols, a replica that serves again writes to its store, and that flush trims the log.
+test.each(['raft', 'abd'] as const)('a chain that is idle after a restart: %s', async (replication) => {
+  const { cluster, expectTrimmed, cutPower } = await begin(replication)
+  await cluster.seconds(6)
+  for (const server of cluster.servers) await cutPower(server)
+  expect(await cluster.until(() => cluster.isWhole)).toBe(true)
+  await expectTrimmed(cluster.server('n1'))
+  await cutPower(cluster.server('n1'))
+  await cluster.seconds(5)
+  expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
+})
 
 test.each(['craq', 'primary-backup', 'raft'] as const)(
   'a chain that is stuck keeps its uncommitted entries: %s',
