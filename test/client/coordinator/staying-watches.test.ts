@@ -94,3 +94,14 @@ test('a server that knows no such watch says so', async () => {
   connection.fail((await connection.next('addWatch')).xid, 9, 'Unimplemented')
   await expect(added).rejects.toThrow(/addWatch \/p/)
 })
+
+test('is removed at the server if its call is aborted before the reply', async () => {
+  const connection = await member.accept()
+  const controller = new AbortController()
+  const added = client.addWatch('/p', tell, { signal: controller.signal })
+  const { xid } = await connection.next('addWatch')
+  controller.abort()
+  await expect(added).rejects.toMatchObject({ name: 'AbortError', code: 'ABORTED', outcome: 'indefinite' })
+  connection.reply(xid, 9, { type: 'addWatch', err: 0 })
+  expect((await connection.next('removeWatches')).request).toMatchObject({ path: '/app/p' })
+})

@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Writable } from 'node:stream'
-import { promisify } from 'node:util'
+import { inspect, promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { pino } from 'pino'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
@@ -107,6 +107,17 @@ test('the native listener, by a password under TLS', async () => {
   await expect(connect({ ...who, tls: { ca: authority.pem }, connectTimeoutMs: 1000 })).rejects.toThrow()
   const { tls: _, ...plain } = who
   await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: give --tls-ca/)
+})
+
+test('the native listener, by a URL with a password and the files of TLS', async () => {
+  const files = `ca=${authority.cert}&cert=${member.cert}&key=${member.key}`
+  const url = `catenarys://ann:${PASSWORD}@${LOOPBACK}:${ports.native}?${files}`
+  await using client = await vi.waitFor(() => connect(url), { timeout: 60_000 })
+  expect(await client.get('absent')).toBeNull()
+  expect(inspect(client, { depth: null, showHidden: true })).not.toContain(PASSWORD)
+  const refusal = await connect(url, { user: 'bob' }).catch((error: unknown) => error)
+  expect(refusal).toMatchObject({ code: 'UNAUTHENTICATED' })
+  expect(inspect(refusal)).not.toContain(PASSWORD)
 })
 
 test('the Redis listener, for ioredis and redis-cli', async () => {
