@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { DevStore } from '../../launcher/dev-store.ts'
 import { LOOPBACK } from '../../launcher/forwarder.ts'
@@ -5,13 +6,14 @@ import { REPLICAS_MAX } from '../../launcher/test-store-messages.ts'
 import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
 import { openLazyPage } from '../dev/lazy-page.ts'
-import { PlainLog } from '../dev/plain-log.ts'
 import { choosePorts, USUAL_PORTS } from '../dev/ports.ts'
+import { QuietLog } from '../dev/quiet-log.ts'
 import { wholeWithin } from '../numbers.ts'
 import { number, textOr } from '../option-kinds.ts'
 import { logOption } from '../options.ts'
 import { note, say } from '../output.ts'
 import { runUntilSignal } from '../run.ts'
+import { profilePath } from '../target/profile.ts'
 
 export const devCommand = command({
   command: 'dev',
@@ -25,15 +27,15 @@ export const devCommand = command({
     'http-port': number(`Port of /readyz, /metrics and /status. Default: ${USUAL_PORTS['http-port']}`),
     'coordinator-port': number(`Port for ZooKeeper clients. Default: ${USUAL_PORTS['coordinator-port']}`),
     'log-level': {
-      ...logOption['log-level'],
-      default: 'warn',
-      describe: 'How much to log, on standard error',
+      choices: logOption['log-level'].choices,
+      describe: 'Log JSON lines on standard error',
+      defaultDescription: 'warnings, as plain lines',
     },
   },
   examples: {
     '$0 dev': 'a store for connect(), redis-cli and catenary put',
     '$0 dev --replicas 3': 'a chain of three; the page shows it',
-    '$0 dev --data ./other --port 7002': 'a second store',
+    '$0 dev --data ./other --port 7011': 'a second store',
   },
   epilogue: [
     'Port 0 takes a free one. If a default port is taken, the next free one is used.',
@@ -43,7 +45,7 @@ export const devCommand = command({
     if (args.data === '') throw new UsageError('--data: name a folder')
     if (args.replicas !== undefined) wholeWithin(args.replicas, '--replicas', 1, REPLICAS_MAX)
     const ports = await choosePorts(args)
-    const log = new PlainLog()
+    const log = new QuietLog()
     const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
       const { startDevStore } = await import('../../launcher/dev-store.ts')
       const store = await startDevStore({
@@ -59,7 +61,7 @@ export const devCommand = command({
       })
       const page = await openLazyPage(ports['page-port'], store, logger)
       log.onReady()
-      for (const remark of remarksOn(args, store)) note(remark)
+      for (const remark of [...remarksOn(args, store), ...otherTarget(store)]) note(remark)
       say(readyText(store, args.data, page.port))
       return {
         async stop() {
@@ -69,7 +71,8 @@ export const devCommand = command({
         },
       }
     }
-    await runUntilSignal(args['log-level'], start, log)
+    const level = args['log-level']
+    await runUntilSignal(level ?? 'warn', start, level === undefined ? log : process.stderr)
   },
 })
 
@@ -86,6 +89,15 @@ function remarksOn(
   return taken
     .filter(([option, port]) => given[option] === undefined && port !== USUAL_PORTS[option])
     .map(([option, , advice]) => `Port ${USUAL_PORTS[option]} is taken, so ${advice}.`)
+}
+
+/** Warns if commands without an address go to another store, which may be one with real data. */
+function otherTarget({ ports }: DevStore): string[] {
+  const url = process.env['CATENARY_URL'] ?? ''
+  if (url.includes(`${LOOPBACK}:${ports.native}`) || url.includes(`localhost:${ports.native}`)) return []
+  if (url !== '') return ['CATENARY_URL is set, so connect() and the commands use the store that it names.']
+  if (!existsSync(profilePath())) return []
+  return ['Commands use the store of `catenary login`. For this one, give --url, or run `catenary logout`.']
 }
 
 function readyText({ replicas, ports }: DevStore, directory: string, pagePort: number): string {

@@ -27,7 +27,10 @@ afterEach(() => {
 
 /** Starts the command, and waits until it has printed that it is ready, or has ended. */
 async function dev(...args: string[]) {
-  const child = spawn(process.execPath, [builtEntry(), 'dev', ...FREE_PORTS, ...args], { cwd: directory })
+  const child = spawn(process.execPath, [builtEntry(), 'dev', ...FREE_PORTS, ...args], {
+    cwd: directory,
+    env: { ...process.env, XDG_CONFIG_HOME: directory },
+  })
   children.push(child)
   let errors = ''
   child.stderr.on('data', (chunk) => {

@@ -7,9 +7,9 @@ import { wholeWithin } from '../../numbers.ts'
 import { number, required, text, textOr } from '../../option-kinds.ts'
 import { logOption } from '../../options.ts'
 import { say } from '../../output.ts'
+import { readableLine } from '../../readable-log.ts'
 import { runUntilSignal } from '../../run.ts'
 import { serverTlsOptions, tlsFilesOf } from '../../tls-options.ts'
-import { readableLine } from './readable-log.ts'
 
 const port = (name: keyof NodePorts, describe: string) =>
   ({ ...number(describe), requiresArg: true, defaultDescription: String(DEFAULT_PORTS[name]) }) as const

@@ -1,6 +1,6 @@
-/** The log of a node that was started without `--log-level`: short lines for a person. */
+/** The log of a `node` or a `dev` that was started without `--log-level`: short lines for a person. */
 import * as v from 'valibot'
-import { parseJson } from '../../../protocol/json.ts'
+import { parseJson } from '../protocol/json.ts'
 
 const WARN = 40
 const lineSchema = v.looseObject({ level: v.number(), time: v.string(), msg: v.string() })

@@ -1,0 +1,33 @@
+/** The log of a `catenary dev` that was started without `--log-level`. */
+import { readableLine } from '../readable-log.ts'
+
+/** A start that takes longer than this prints its warnings, because they say what it waits for. */
+const SLOW_START_MS = 10_000
+
+/**
+ * A destination for pino that prints short lines on standard error. It holds back the warnings of a start,
+ * such as that of a chain whose members have not joined yet. They are no longer true when the store is ready.
+ * It also drops those of a stop, when the servers lose their links to each other.
+ */
+export class QuietLog {
+  #held: string[] | null = []
+  readonly #slowStart = setTimeout(() => {
+    process.stderr.write(this.#held?.join('') ?? '')
+    this.#held = null
+  }, SLOW_START_MS).unref()
+
+  write(json: string): void {
+    const line = readableLine(json)
+    if (this.#held !== null && line.startsWith('warning')) this.#held.push(line)
+    else process.stderr.write(line)
+  }
+
+  onReady(): void {
+    clearTimeout(this.#slowStart)
+    this.#held = null
+  }
+
+  onStop(): void {
+    this.#held = []
+  }
+}
