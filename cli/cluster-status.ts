@@ -166,8 +166,9 @@ const silentMembers = ({ members, rows }: ChainPicture): string[] =>
   members.map(({ server }) => server as string).filter((server) => !rows.some((row) => row.server === server))
 
 function silentRow(chain: string, server: string, servers: readonly ServerStatus[]): Row {
-  const answered = servers.some((other) => other.server === server && other.error === null)
-  return blankRow(chain, server, answered ? 'has no replica of it yet' : 'does not answer')
+  const asked = servers.find((other) => other.server === server)
+  if (asked === undefined) return blankRow(chain, server, 'its address is unknown')
+  return blankRow(chain, server, asked.error === null ? 'has no replica of it yet' : 'does not answer')
 }
 
 function replicaRow(

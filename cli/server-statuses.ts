@@ -1,7 +1,7 @@
 /** Asks all data servers of a cluster for their status, however little of the cluster works. */
 import { type ServerStatus, StoreError } from '../client/index.ts'
 import { addressText } from '../protocol/address.ts'
-import { noteLines } from './cluster-status.ts'
+import { chainsOf, noteLines } from './cluster-status.ts'
 import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
 import { withSession } from './ensemble.ts'
 import { withClient } from './store.ts'
@@ -12,7 +12,13 @@ import { RefusedError, type Target } from './target/target.ts'
 /** @throws if no server answers, or {@link RefusedError} if they do not accept the login. */
 export async function serverStatuses(given: Target): Promise<readonly ServerStatus[]> {
   const target = await withServers(given)
-  return withClient(target, (client) => client.status()).catch((error: Error) => askOneByOne(target, error))
+  const statuses = await withClient(target, (client) => client.status()).catch((error: Error) => error)
+  if (statuses instanceof Error) return askOneByOne(target, statuses)
+  // A server that has started without coordinators knows the members of its chains, but not their addresses.
+  const ids = statuses.map(({ server }) => server)
+  const members = chainsOf(statuses).flatMap((chain) => chain.members)
+  if (members.every(({ server }) => ids.includes(server))) return statuses
+  return [...statuses, ...statusesIn(await askServers(target)).filter(({ server }) => !ids.includes(server))]
 }
 
 /** Whether a second try would fail in the same way. */
@@ -25,7 +31,7 @@ export async function withServers(target: Target): Promise<Target> {
   const tree = await treeOf(target)
   if (tree.servers.size === 0)
     throw new Error(
-      `none is registered at the coordinators ${target.coordinators.join(',')}: are they running?`,
+      `no data server is registered at the coordinators ${target.coordinators.join(',')}: are they running?`,
     )
   return { ...target, servers: registeredIn(tree, target) }
 }

@@ -51,15 +51,17 @@ export async function lookAtAll(given: Target): Promise<Findings> {
 }
 
 /** Asks all data servers. If none answers, that is a finding, and the coordinators are still checked. */
-const lookAtServers = (target: Located) =>
-  serverStatuses(target).then(
-    (servers) => ({ servers, silence: null }),
-    (error: Error) => {
-      if (isForGood(error) || error instanceof RefusedError) throw error
-      const servers = target.servers.map((server): ServerStatus => ({ server, status: null, error }))
-      return { servers, silence: error.message }
-    },
-  )
+async function lookAtServers(target: Located) {
+  try {
+    // Without coordinators, a second try could find no other server.
+    if (target.silence !== null && target.coordinators.length === 0) throw new Error(target.silence)
+    return { servers: await serverStatuses(target), silence: null }
+  } catch (error) {
+    if (!(error instanceof Error) || isForGood(error) || error instanceof RefusedError) throw error
+    const servers = target.servers.map((server): ServerStatus => ({ server, status: null, error }))
+    return { servers, silence: error.message }
+  }
+}
 
 /**
  * Returns the addresses of all coordinators, as the coordinators themselves list them. If they do not answer,

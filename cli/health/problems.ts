@@ -58,6 +58,7 @@ export const progressOf = ({ servers }: Findings): string[] =>
  * that was replaced is not reported, even if other servers still remember it.
  */
 function silentServers({ chains, servers, silence }: Findings): string[] {
+  if (servers.length === 0) return [`no data server was asked, because none was found: ${silence}`]
   if (servers.every(({ error }) => error !== null))
     return [`no data server answers: ${silence ?? 'are they running?'}`]
   const members = new Set(chains.flatMap((chain) => chain.members.map(({ server }) => server as string)))

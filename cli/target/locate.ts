@@ -1,7 +1,9 @@
 /** Finds the other processes of a cluster by asking one of its data servers. */
+import { parseServers } from '../../client/coordinator/addresses.ts'
 import type { Ticket } from '../../protocol/ticket.ts'
 import { basicAuthorization, memberAuthorization } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
+import { lookAtMembers } from '../look-at-members.ts'
 import { type Asked, addressesIn, askServers } from './ask-servers.ts'
 import { refreshProfile } from './profile.ts'
 import { NOBODY_ADVICE, RefusedError, serversText, type Target } from './target.ts'
@@ -47,6 +49,11 @@ export async function locateByServer(target: Target): Promise<Located> {
   if (!status || !map) {
     const refusal = asked.find(({ state }) => state === 'refused')
     if (refusal !== undefined) throw new RefusedError(target, refusal.error)
+    // The default address of the coordinators is only a guess. If nobody is there, wait for the server
+    // instead.
+    const isGuess = profile === null && target.coordinators.length === 0 && known.length > 0
+    if (isGuess && !(await isAnybodyAt(known, target)))
+      return locateByServer({ ...target, likelyCoordinators: [] })
     const saved = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
     return { ...target, coordinators: known, ticket: saved ?? null, silence: silenceText(target, asked) }
   }
@@ -67,6 +74,9 @@ export async function locateByServer(target: Target): Promise<Located> {
     silence: null,
   }
 }
+
+const isAnybodyAt = async (coordinators: readonly string[], { tls }: Target): Promise<boolean> =>
+  (await lookAtMembers(parseServers(coordinators).addresses, tls)).some(({ answers }) => answers)
 
 const needsTicket = ({ user, secret }: Target): boolean => user !== null && secret === null
 

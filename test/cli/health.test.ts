@@ -62,6 +62,7 @@ const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no re
 
 test.each<[string, Findings, RegExp]>([
   ['a dead server', seen([answer('n1'), dead]), /^n3 does not answer: start it/],
+  ['no server to ask', seen([]), /^no data server was asked/],
   ['no server at all', seen([dead]), /^no data server answers/],
   [
     'a dead coordinator',

@@ -1,8 +1,15 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
 import yargs, { type CommandModule } from 'yargs'
 import { usageErrorOf } from '../../cli/arguments.ts'
 import { catenary, eachOf } from './run-catenary.ts'
+
+const DIRECTORY = mkdtempSync(join(tmpdir(), 'catenary-usage-'))
+const SECRET_FILE = join(DIRECTORY, 'secret')
+writeFileSync(SECRET_FILE, 'of nobody else at all', { mode: 0o600 })
+afterAll(() => rmSync(DIRECTORY, { recursive: true }))
 
 const NOBODY = '127.0.0.1:1'
 
@@ -89,7 +96,7 @@ test.each<[args: string[], says: RegExp]>([
   [['get', 'k', '--consistency', 'fresh'], /strong, eventual, age:MILLISECONDS or versions:COUNT/],
   [['get', 'k', '--timeout', '10'], /and a unit/],
   [
-    ['nats-gateway', '--broker', 'nats://127.0.0.1:1', '--secret-file', 'any'],
+    ['nats-gateway', '--broker', 'nats://127.0.0.1:1', '--secret-file', SECRET_FILE],
     /everybody at the broker could .* --user NAME/,
   ],
   [['get', 'k', '--servers', 'localhost'], /use host:port/],

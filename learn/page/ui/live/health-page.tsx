@@ -50,8 +50,7 @@ export function HealthPage() {
         </table>
       </div>
       <p class="hint">
-        This page repeats <code>{command}</code> every few seconds. If your coordinators have other addresses,
-        give <code>--coordinator</code> to <code>catenary lab</code>.
+        This page repeats <code>{command}</code> every few seconds.
       </p>
     </section>
   )
