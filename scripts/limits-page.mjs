@@ -125,6 +125,11 @@ const SECTIONS = {
     ['coordinator', 'SNAPSHOT_ENTRIES', 'log entries after which a snapshot is taken'],
     ['coordinator', 'SNAPSHOT_BYTES', 'the size of log entries after which a snapshot is taken'],
   ],
+  Nodes: [
+    ['launcher/node', 'TOKEN_TTL_MS', 'the time after which a join token expires'],
+    ['launcher/node', 'JOINS_MAX', 'requests to join that one node works on'],
+    ['launcher/node', 'NUMBER_MAX', 'the greatest number of a node that may run a coordinator'],
+  ],
   'Users and the NATS gateway': [
     ['runtime', 'GRANTS_MAX', 'grants of one user'],
     ['runtime', 'PENDING_PER_NETWORK_MAX', 'logins of one network that wait for their answer'],

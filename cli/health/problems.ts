@@ -30,6 +30,7 @@ export interface Findings {
  * snapshots.
  */
 const COORDINATOR_FREE_MIB_MIN = 64
+const VOTERS_MIN = 3
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
 const LAG_MAX = 10_000
@@ -77,15 +78,22 @@ function coordinatorProblems({ coordinators }: Findings): string[] {
   if (coordinators.length === 0)
     return ['the coordinators were not asked, because no data server has named them: --coordinator does']
   const silent = coordinators.filter(({ answers }) => !answers)
+  const voters = coordinators.filter(({ state }) => state !== 'observer').length
   return [
     ...(coordinators.some(({ serves }) => serves)
       ? []
       : [
           'the coordinators have no leader: start most of them. If they are lost for good, `catenary coordinator recover --help`',
         ]),
+    // A single coordinator is not reported, because it is a choice, as for a trial.
+    ...(coordinators.length > 1 && voters < VOTERS_MIN
+      ? [
+          `the coordinators are not redundant: that takes ${VOTERS_MIN} with a vote, not ${voters}. Add a node or a coordinator`,
+        ]
+      : []),
     ...silent.map(
       ({ client, state }) =>
-        `coordinator ${client} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\``,
+        `coordinator ${client} ${state}: start it. If it is lost for good, \`catenary coordinator replace --help\`, or for a node \`catenary coordinator remove --help\``,
     ),
     ...coordinators.flatMap(({ client, freeMiB }) =>
       freeMiB !== null && freeMiB < COORDINATOR_FREE_MIB_MIN

@@ -105,7 +105,8 @@ export function factsIn({ raft, machine, elections, upMs, serving }: View): Serv
   }
 }
 
-function modeOf(raft: Raft): 'leader' | 'follower' | 'standalone' {
+function modeOf(raft: Raft): 'leader' | 'follower' | 'observer' | 'standalone' {
+  if (raft.role.type !== 'leader' && !raft.voters.includes(raft.self)) return 'observer'
   if (raft.voters.length === 1) return 'standalone'
   return raft.role.type === 'leader' ? 'leader' : 'follower'
 }

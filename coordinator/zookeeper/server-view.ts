@@ -9,7 +9,7 @@ export type Pairs = readonly (readonly [name: string, value: string | number])[]
 /** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
 export interface ServerFacts {
   readonly serving: boolean
-  readonly mode: 'leader' | 'follower' | 'standalone'
+  readonly mode: 'leader' | 'follower' | 'observer' | 'standalone'
   readonly zxid: number
   readonly nodeCount: number
   readonly ephemeralsCount: number

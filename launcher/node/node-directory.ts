@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { type Parsed, parseJsonOrThrow, port, positiveCount } from '../../protocol/json.ts'
+import { asError } from '../../runtime/as-error.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
@@ -166,5 +167,10 @@ export class NodeDirectory {
 }
 
 /** Reads a file with one word in it, such as the secret. Returns null if there is no such file. */
-export const wordIn = (file: string): string | null =>
-  existsSync(file) ? readFileSync(file, 'utf8').trim() : null
+export function wordIn(file: string): string | null {
+  try {
+    return existsSync(file) ? readFileSync(file, 'utf8').trim() : null
+  } catch (cause) {
+    throw new Error(`${file} cannot be read: ${asError(cause).message}`, { cause })
+  }
+}

@@ -34,6 +34,8 @@ export interface Preparation {
    * The token, or a file that has it or will have it. Null founds a cluster, unless the directory has one.
    */
   readonly join: { readonly token: string } | { readonly file: string } | null
+  /** A file in which the node keeps a valid token, or null. */
+  readonly tokenFile: string | null
   /** Prints text for people. */
   readonly say: (text: string) => void
 }
@@ -51,7 +53,8 @@ export async function prepare(
 ): Promise<void> {
   if (directory.hasNode) return reopen(directory, options, tls)
   const { host, join, say } = options
-  if (join !== null) tokenOf(join)
+  if (join === null) checkTokenFile(options, null)
+  else tokenOf(join) // report a damaged token before any other problem
   directory.checkEmpty()
   await checkHost(host)
   const listening = { host, ports: await newPorts(options), tls }
@@ -59,6 +62,7 @@ export async function prepare(
   for (let said = ''; ; await sleep(WAIT_MS)) {
     const token = tokenOf(join)
     let reason = `there is no file ${'file' in join ? join.file : ''} yet`
+    if (token !== null) checkTokenFile(options, token.cluster)
     try {
       if (token !== null) return await joinCluster(directory, token, listening)
     } catch (error) {
@@ -78,6 +82,16 @@ function tokenOf(join: NonNullable<Preparation['join']>): JoinToken | null {
   return text === null ? null : parseToken(text, `--join-file ${join.file}`)
 }
 
+/** @throws if `--token-file` would overwrite anything but a token of this cluster. */
+function checkTokenFile({ tokenFile }: Preparation, cluster: string | null): void {
+  const text = tokenFile === null ? null : wordIn(tokenFile)
+  if (text === null || text === '') return
+  if (parseToken(text, `--token-file would overwrite ${tokenFile}`).cluster !== cluster)
+    throw new Error(
+      `--token-file would overwrite ${tokenFile}, which has the token of another cluster. To join that cluster, give --join-file; otherwise delete the file`,
+    )
+}
+
 function reopen(directory: NodeDirectory, options: Preparation, tls: NodeTls | null): void {
   const { state, path } = directory
   const token = options.join && tokenOf(options.join)
@@ -85,6 +99,7 @@ function reopen(directory: NodeDirectory, options: Preparation, tls: NodeTls | n
     throw new Error(
       `${path} belongs to a node of another cluster than the token. Start it without the token, or join with an empty directory`,
     )
+  checkTokenFile(options, state.cluster)
   const ports = { ...state.ports }
   for (const name of PORT_NAMES) ports[name] = options.ports[name] || ports[name]
   // The ensemble's log has these three, and the other coordinators dial them.

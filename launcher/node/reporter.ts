@@ -28,7 +28,7 @@ export const FIRST_USER = 'admin'
 const STARTING_MS = 50
 const RUNNING_MS = 1000
 /** A node that is not ready after this time says what it waits for. */
-const PATIENCE_MS = 5000
+export const PATIENCE_MS = 10_000
 
 /** Starts to report. Returns the function that stops it. */
 export function startReporter(parts: ReporterParts): () => void {

@@ -23,7 +23,7 @@ import { EnsembleKeeper } from './ensemble-keeper.ts'
 import { JOIN_PATH } from './join-messages.ts'
 import { NodeDirectory, wordIn } from './node-directory.ts'
 import { type Preparation, prepare } from './prepare.ts'
-import { FIRST_USER, startReporter } from './reporter.ts'
+import { FIRST_USER, PATIENCE_MS, startReporter } from './reporter.ts'
 import { enrol, serverIdOf } from './roster.ts'
 import { clientAddresses, persistently } from './sessions.ts'
 import { TOKEN_TTL_MS } from './token.ts'
@@ -32,8 +32,6 @@ interface NodeOptions extends Preparation, ChildOptions {
   readonly dataPath: string
   readonly zone: string
   readonly site: string | undefined
-  /** A file in which the node keeps a valid token, or null. */
-  readonly tokenFile: string | null
 }
 
 /**
@@ -56,8 +54,11 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const role = directory.state.coordinator
   if (role === 'founding' || role === 'member') child.start()
   const client = coordinator({ servers: coordinatorsNow, renewExpired: true, ...access })
+  const waits = `Not ready yet: waiting for the coordinators ${coordinatorsNow().join(', ')}.`
+  const patience = setTimeout(() => say(waits), PATIENCE_MS)
   if (role === 'founding') await finishFounding(client, directory)
   const number = directory.state.number ?? (await persistently(() => enrol(client, directory.state)))
+  clearTimeout(patience)
   directory.update({ number })
   const keeper = new EnsembleKeeper({ number, client, access, directory, child, logger, say })
 

@@ -75,6 +75,11 @@ test.each<[string, Findings, RegExp]>([
     /^coordinator b:1 does not answer: refused: start it/,
   ],
   [
+    'a second coordinator that waits for the third',
+    seen(three, { coordinators: [coordinator(), coordinator({ client: 'b:1', state: 'observer' })] }),
+    /^the coordinators are not redundant: that takes 3 with a vote, not 1/,
+  ],
+  [
     'no leader',
     seen(three, { coordinators: [coordinator({ serves: false })] }),
     /no leader: start most of them/,

@@ -101,13 +101,21 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   const a = node('a')
   await a.says('--join cat1_')
   const token = /cat1_\S+/.exec(a.output)?.[0] ?? ''
-  expect(a.output).toMatch(/^Node n1 is ready/)
+  expect(a.output).not.toMatch(/warning: c0/)
   expect(a.output).not.toContain(wordIn(directory('a').passwordFile))
   await (await clientOf(['a'])).put('first', '1')
 
   const b = node('b', { join: token })
   await b.says('2 of 3 copies of the data, 1 of 3 voting coordinators. Not redundant')
   expect(await rolesAt('a')).toEqual(['1 participant', '2 observer'])
+  const url = `catenary://127.0.0.1:${directory('b').state.ports.port}`
+  await expect
+    .poll(async () => {
+      const health = new Run(['health', '--url', url, '--secret-file', directory('b').secretFile])
+      await health.status
+      return health.output
+    })
+    .toContain('not redundant: that takes 3 with a vote, not 1')
 
   // Two nodes want the last place at the same moment, through different nodes.
   const [c, d] = [node('c', { join: token }), node('d', { join: directory('b').token() })]
@@ -165,6 +173,8 @@ test('a node that is refused changes nothing, on either side', async () => {
   expect(existsSync(join(root, 'new'))).toBe(false)
   const cluster = await inSession(sessionAt('a'), readCluster)
   expect({ cluster, b: files('b'), other: files('other') }).toEqual(before)
+  // This is what a node finds that has crashed just after it has entered itself into the roster.
+  directory('b').update({ number: null, coordinator: 'none' })
   await node('b', { join: expired }).says('Node n2 is ready')
 })
 
@@ -199,6 +209,7 @@ test('nodes with TLS start at the same time and find their token in a file; a fo
   await node('a', { ...tls, 'token-file': file }).says(REDUNDANT)
   await (await clientOf(['b'], { ca: authority.pem })).put('key', 'value')
 
+  await refused(node('new', { 'token-file': file }), 'give --join-file')
   await refused(node('new', { 'join-file': file }), 'the cluster uses TLS')
   await refused(node('new', { ...tlsOf(foreign), 'join-file': file }), 'cannot reach this one')
   expect(existsSync(join(root, 'new'))).toBe(false)

@@ -7,7 +7,7 @@ import { wholeWithin } from '../../numbers.ts'
 import { number, required, text, textOr } from '../../option-kinds.ts'
 import { logOption } from '../../options.ts'
 import { say } from '../../output.ts'
-import { readableLine } from '../../readable-log.ts'
+import { readableLog } from '../../readable-log.ts'
 import { runUntilSignal } from '../../run.ts'
 import { serverTlsOptions, tlsFilesOf } from '../../tls-options.ts'
 
@@ -50,9 +50,9 @@ export const runNodeCommand = command({
       throw new UsageError('give --join or --join-file, not both')
     if (args.data === '') throw new UsageError('--data: name a directory')
     for (const name of PORT_NAMES) wholeWithin(args[name] ?? 0, `--${name}`, 0, 65_535)
-    if (tokenFile !== null) checkTokenFile(tokenFile, args.data)
+    if (tokenFile !== null) checkWritable(tokenFile, args.data)
     const tls = tlsFilesOf(args)
-    const log = { write: (line: string) => void process.stderr.write(level ? line : readableLine(line)) }
+    const log = level === undefined ? readableLog() : process.stderr
     const fromFile = file === undefined ? null : { file }
     const start: Parameters<typeof runUntilSignal>[1] = async (logger) => {
       const { startNode } = await import('../../../launcher/node/start-node.ts')
@@ -77,7 +77,7 @@ export const runNodeCommand = command({
 })
 
 /** @throws {UsageError} if the file cannot be created. The data directory itself need not exist yet. */
-function checkTokenFile(file: string, dataPath: string): void {
+function checkWritable(file: string, dataPath: string): void {
   const directory = dirname(resolve(file))
   try {
     if (directory !== resolve(dataPath)) accessSync(directory, constants.W_OK)
