@@ -24,7 +24,7 @@ export interface ReconfigureEvent {
   readonly epoch: number
   /**
    * The ids of the servers that serve the chain, from head to tail. They may be the same as before: a chain
-   * also gets a new configuration when a server begins to join it, or when keys move.
+   * also gets a new configuration when a server begins to join or leave it, or when keys move.
    */
   readonly members: readonly string[]
 }

@@ -42,7 +42,9 @@ export interface ScanOptions extends GetOptions {
 }
 
 export interface ScriptOptions extends CallOptions {
+  /** The keys that the script uses, all of one chain. They are `KEYS` in Lua. */
   readonly keys?: readonly Bytes[]
+  /** The other arguments. They are `ARGV` in Lua. */
   readonly args?: readonly Bytes[]
 }
 
@@ -73,6 +75,7 @@ export type WriteOutcome<Current = StoredValue> =
 /** A condition of a transaction. Give exactly one of `ifValue`, `ifVersion`, `ifAbsent` and `ifPresent`. */
 export interface TransactionCompare extends ConditionOptions {
   readonly key: Bytes
+  /** The key must have exactly this value. */
   readonly ifValue?: Bytes
 }
 
@@ -82,9 +85,13 @@ export interface TransactionWrite extends ExpiryOptions {
   readonly value: Bytes | null
 }
 
+/** The steps of `client.transaction`. All their keys must belong to one chain. */
 export interface Transaction {
+  /** The conditions. The writes are applied only if all of them hold. */
   readonly compare?: readonly TransactionCompare[]
+  /** The keys to read. They are read before the writes, even if a condition does not hold. */
   readonly read?: readonly Bytes[]
+  /** The writes, which take effect together. */
   readonly write?: readonly TransactionWrite[]
 }
 
@@ -97,7 +104,10 @@ export interface TransactionOutcome {
   readonly reads: readonly (StoredValue | null)[]
 }
 
-/** The status of one server, or the error that kept it from answering. */
+/**
+ * The status of one server, or the error that kept it from answering. `status` has what the server shows at
+ * `/status`: its chains, roles and counters.
+ */
 export type ServerStatus =
   | { readonly server: string; readonly status: DataServerStatus; readonly error: null }
   | { readonly server: string; readonly status: null; readonly error: Error }

@@ -5,7 +5,7 @@ import { bufferOf, checkPlain, decoded, parseJson, printAsJson, printable } from
 
 const EMPTY = new Uint8Array()
 
-/** The type of a value: a plain one, a hash (`client.hash`), or another collection. */
+/** The type of a value: a plain one, a hash (`client.hash`), or a `set`, `zset` or `list`. */
 export type ValueType = 'string' | CollectionType
 
 /**

@@ -20,25 +20,27 @@ const rankOf = (item) => RANKS[item.node.type] ?? (methodsOf(item).length > 0 ? 
 const inOrder = (a, b) => rankOf(a) - rankOf(b) || methodsOf(b).length - methodsOf(a).length
 
 const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
-const entries = Object.entries(exports)
-  .filter(([, entry]) => entry.import !== undefined)
-  .map(([path, entry]) => ({
-    name: `catenary${path.slice(1)}`,
-    items: exportsOf(join(ROOT, entry.import.default)).sort(inOrder),
-  }))
-const names = new Set(entries.flatMap(({ items }) => items.map(({ name }) => name)))
+/** Every export, with its entry and its heading. Two entries may export different things under one name. */
+const items = []
+const entries = Object.keys(exports).filter((path) => exports[path].import !== undefined)
+for (const entry of entries) {
+  for (const item of exportsOf(join(ROOT, exports[entry].import.default)).sort(inOrder)) {
+    const isTaken = items.some((other) => other.name === item.name && other.entry !== entry)
+    items.push({ entry, heading: isTaken ? `${item.name} (${entry.slice(2)})` : item.name, ...item })
+  }
+}
 
-const contents = entries.map(({ name, items }) => {
-  const main = items.filter((item) => rankOf(item) < 2)
-  return `- [\`${name}\`](#${anchorOf(name)}): ${[...new Set(main.map((item) => linkTo(item.name)))].join(', ')}`
-})
-const sections = entries.flatMap(({ name, items }) => [
-  `## ${name}`,
-  ...[...new Set(items.map((item) => item.name))].flatMap((name) => [
-    `### ${name}`,
-    ...items.filter((item) => item.name === name).flatMap(describe),
-  ]),
-])
+const contents = []
+const sections = []
+for (const entry of entries) {
+  const title = `catenary${entry.slice(1)}`
+  const own = items.filter((item) => item.entry === entry)
+  const main = new Set(own.filter((item) => rankOf(item) < 2).map(({ name }) => linkTo(name, entry)))
+  contents.push(`- [\`${title}\`](#${anchorOf(title)}): ${[...main].join(', ')}`)
+  sections.push(`## ${title}`)
+  for (const [i, item] of own.entries())
+    sections.push(own[i - 1]?.name === item.name ? '' : `### ${item.heading}`, ...describe(item))
+}
 console.log([INTRODUCTION, contents.join('\n'), ...sections].filter((block) => block !== '').join('\n\n'))
 
 /** Returns the declarations that a module exports, also those of other modules. Each overload is one. */
@@ -77,7 +79,7 @@ function describe(item) {
   const { name, node, doc, file } = item
   if (node.type !== 'ClassDeclaration' && node.type !== 'TSInterfaceDeclaration') {
     const isTable = node.declarations?.[0].id.typeAnnotation?.typeAnnotation.type === 'TSTypeLiteral'
-    return isTable ? prose(doc) : signed(file.textOf(node), doc, name)
+    return isTable ? prose(doc) : signed(file.textOf(node), doc, item)
   }
   const parents = node.superClass ? [node.superClass] : (node.extends ?? [])
   const fields = membersOf(item).filter(({ kind }) => kind !== 'method' && kind !== 'constructor')
@@ -90,12 +92,12 @@ function describe(item) {
     ...prose(doc),
     parents.length === 0
       ? ''
-      : `It extends ${parents.map((parent) => linkTo(file.textOf(parent))).join(', ')}.`,
-    fields.map((field) => fieldLine(file.textOf(field), file.docOf(field), name)).join('\n'),
+      : `It extends ${parents.map((parent) => linkTo(file.textOf(parent), item.entry)).join(', ')}.`,
+    fields.map((field) => fieldLine(file.textOf(field), file.docOf(field), item)).join('\n'),
     methods.size > 3 ? `Methods: ${[...methods].join(', ')}.` : '',
     ...methodsOf(item).flatMap((method, i, all) => [
       i > 0 && titleOf(all[i - 1]) === titleOf(method) ? '' : `#### ${titleOf(method)}`,
-      ...signed(file.textOf(method), file.docOf(method), name),
+      ...signed(file.textOf(method), file.docOf(method), item),
     ]),
   ]
 }
@@ -118,8 +120,10 @@ function fieldLine(signature, doc, owner) {
 
 function seeAlso(signature, owner) {
   const named = new Set(signature.replace(/\/\*\*.*?\*\//gs, '').match(/\b[A-Z]\w+/g))
-  const types = [...named].filter((name) => names.has(name) && name !== owner && name !== 'Bytes')
-  return types.length === 0 ? '' : `See ${types.map(linkTo).join(', ')}.`
+  const types = [...named].filter(
+    (name) => name !== owner.name && name !== 'Bytes' && items.some((item) => item.name === name),
+  )
+  return types.length === 0 ? '' : `See ${types.map((name) => linkTo(name, owner.entry)).join(', ')}.`
 }
 
 /** Converts a docstring to Markdown blocks. */
@@ -140,10 +144,16 @@ function code(text) {
   return `\`\`\`ts\n${text}\n\`\`\``
 }
 
-function linkTo(name) {
-  return names.has(name) ? `[\`${name}\`](#${anchorOf(name)})` : `\`${name}\``
+/** Links to an export, preferably to that of `entry`. */
+function linkTo(name, entry) {
+  const named = items.filter((item) => item.name === name)
+  const target = named.find((item) => item.entry === entry) ?? named[0]
+  return target === undefined ? `\`${name}\`` : `[\`${name}\`](#${anchorOf(target.heading)})`
 }
 
 function anchorOf(heading) {
-  return heading.toLowerCase().replace(/\W/g, '')
+  return heading
+    .toLowerCase()
+    .replace(/[^\w ]/g, '')
+    .replaceAll(' ', '-')
 }
