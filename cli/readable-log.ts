@@ -10,13 +10,19 @@ const SHORT_CHAIN = /^c\d+ (waits for \d+ servers to register|is \d+ short of \d
 
 const lineSchema = v.looseObject({ level: v.number(), time: v.string(), msg: v.string() })
 
-/** Returns a log that prints each JSON line as its message and its fields. Any other line stays as it is. */
-export function readableLog(): { write(line: string): void } {
+/**
+ * Returns a log that prints each JSON line as its message and its fields. Any other line stays as it is.
+ *
+ * @param print - gets each line for the person. Default: standard error.
+ */
+export function readableLog(print = (text: string): void => void process.stderr.write(text)): {
+  write(line: string): void
+} {
   let last = { msg: '', atMs: 0 }
   return {
     write(line) {
       const entry = parseJson(lineSchema, line)
-      if (entry === null) return void process.stderr.write(line)
+      if (entry === null) return print(line)
       const { level, time: _, msg, ...fields } = entry
       const atMs = performance.now()
       if (SHORT_CHAIN.test(msg) || (msg === last.msg && atMs - last.atMs < REPEAT_MS)) return
@@ -24,7 +30,7 @@ export function readableLog(): { write(line: string): void } {
       const details = Object.entries(fields)
         .map(([name, value]) => `${name}: ${typeof value === 'string' ? value : JSON.stringify(value)}`)
         .join(', ')
-      process.stderr.write(`${level > WARN ? 'error' : 'warning'}: ${msg}${details && ` (${details})`}\n`)
+      print(`${level > WARN ? 'error' : 'warning'}: ${msg}${details && ` (${details})`}\n`)
     },
   }
 }

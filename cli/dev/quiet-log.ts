@@ -1,5 +1,5 @@
 /** The log of a `catenary dev` that was started without `--log-level`. */
-import { readableLine } from '../readable-log.ts'
+import { readableLog } from '../readable-log.ts'
 
 /** A start that takes longer than this prints its warnings, because they say what it waits for. */
 const SLOW_START_MS = 10_000
@@ -15,11 +15,13 @@ export class QuietLog {
     process.stderr.write(this.#held?.join('') ?? '')
     this.#held = null
   }, SLOW_START_MS).unref()
-
-  write(json: string): void {
-    const line = readableLine(json)
+  readonly #readable = readableLog((line) => {
     if (this.#held !== null && line.startsWith('warning')) this.#held.push(line)
     else process.stderr.write(line)
+  })
+
+  write(json: string): void {
+    this.#readable.write(json)
   }
 
   onReady(): void {
