@@ -14,6 +14,21 @@ test('sixteen chapters, numbered, each with its text', () => {
   expect(new Set(CHAPTERS.map(({ id }) => id)).size).toBe(16)
 })
 
+test('neither the place nor the length of a choice tells that it is right', () => {
+  const questions = CHAPTERS.map(({ question }) => question)
+  for (const place of [0, 1, 2]) {
+    const count = questions.filter(({ answer }) => answer === place).length
+    expect(count, `place ${place}`).toBeGreaterThanOrEqual(4)
+    expect(count, `place ${place}`).toBeLessThanOrEqual(6)
+  }
+  for (const sign of [1, -1]) {
+    const extremes = questions.filter(({ choices, answer }) =>
+      choices.every(({ length }, i) => i === answer || sign * ((choices[answer]?.length ?? 0) - length) > 0),
+    )
+    expect(extremes.length, sign > 0 ? 'longest' : 'shortest').toBeLessThanOrEqual(6)
+  }
+})
+
 describe.each(CHAPTERS)('$id', (chapter) => {
   const text = textOf(`${chapter.id}.md`)
 

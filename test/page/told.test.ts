@@ -10,9 +10,10 @@ const names = (page: Page, hash: string) => page.waitForFunction(`location.hash 
 
 test('a student follows chapter 7: the question, the stops, the violation, and only then the answer', async () => {
   const page = await goTo('7')
+  expect(await page.getByText('Ask the tail').filter({ visible: true }).count()).toBe(0)
   await page.getByRole('button', { name: '2, and then 1' }).click()
-  await says(page, 'You predict B')
-  expect(await page.locator('.right, .wrong, .prose:visible').count()).toBe(0)
+  await says(page, 'You predict (4)')
+  expect(await page.locator('.right, .wrong, .summary, .prose:visible').count()).toBe(0)
   await page.locator('.scenario > button', { hasText: 'Answer the old clean value' }).click()
   await says(page, 'x is 1 everywhere')
   expect(await page.locator('.card.coordinator').count()).toBe(0)
@@ -52,7 +53,7 @@ test('Step passes no action of the script, in a story and after the visitor has 
 
 test('Space pauses a scenario that was clicked, and does not click it again', async () => {
   const page = await goTo('7')
-  await page.locator('.scenario > button', { hasText: 'Answer the old clean value' }).click()
+  await page.locator('.scenario > button', { hasText: 'Run 1' }).click()
   await ready(page)
   await page.keyboard.press('ArrowRight')
   for (const _ of ['play', 'pause']) await page.keyboard.press(' ')

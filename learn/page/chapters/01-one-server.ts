@@ -10,10 +10,10 @@ export const ONE_SERVER: Chapter = {
     text: 'A client writes x = 1, and the server answers ok. Then the power fails, and comes back. The client reads x. What does it find, if the server kept x in memory only?',
     choices: [
       'x = 1, because the write was acknowledged',
-      'nothing',
       'an error, because the server knows that it has lost data',
+      'nothing, as if x had never been written',
     ],
-    answer: 1,
+    answer: 2,
     because:
       'The content of the memory is lost, and the server does not even know that there was any data. The acknowledgement was a promise that it could not keep.',
   },

@@ -9,8 +9,8 @@ export const SPLIT_BRAIN: Chapter = {
     'Two copies are easy to keep while both servers live. The difficulty is to agree on which server has failed.',
   question: {
     text: 'The link between primary A and backup B breaks. Each of them decides that the other one is dead, and continues alone. Ann writes x = 2 at A, which answers ok. After that, Bob reads x at B. What does he get?',
-    choices: ['2', '1', 'no answer: B knows that it may be wrong'],
-    answer: 1,
+    choices: ['1', '2', 'no answer: B knows that it may be wrong'],
+    answer: 0,
     because:
       'B made itself primary and never received 2. A server cannot tell a dead server from an unreachable one.',
   },

@@ -77,10 +77,10 @@ export const MEMBERS_DIE: Chapter = {
     text: 'The middle server of a chain of three dies while a write is on its way. The coordinators are dead as well. What happens to the write?',
     choices: [
       'the head answers it, because it has the write itself',
-      'it is never answered',
       'the head connects to the tail, and the write completes',
+      'it waits, and neither the head nor the tail ever answers it',
     ],
-    answer: 1,
+    answer: 2,
     because:
       'A write needs every member, and nobody is left who could remove the middle server from the chain. No answer is wrong, but no write is answered.',
   },

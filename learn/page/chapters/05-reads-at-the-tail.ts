@@ -26,8 +26,8 @@ export const READS_AT_THE_TAIL: Chapter = {
   summary: 'The other servers have values that may disappear again.',
   question: {
     text: 'x is 1. A write x = 2 has reached the head, and takes long to reach the other servers. Every server answers with the newest value that it has. A client reads x at the head, and after that at the tail. What does it get?',
-    choices: ['2, and then 2', '2, and then 1', '1, and then 1'],
-    answer: 1,
+    choices: ['2, and then 2', '1, and then 1', '2, and then 1'],
+    answer: 2,
     because:
       'The head has 2, and the tail does not have it yet. The later read returns the older value. A single server could never give these answers.',
   },

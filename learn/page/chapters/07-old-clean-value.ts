@@ -43,8 +43,8 @@ export const OLD_CLEAN_VALUE: Chapter = {
     'The clean version of a dirty key may be out of date, because the tail may have committed a newer one.',
   question: {
     text: 'The tail has committed x = 2, and its acknowledgement takes long to reach the head. Suppose that servers answer with the newest value that they know to be committed, without any version query to the tail. A client reads x at the tail, and after that at the head, where 1 is clean and 2 is dirty. What does it get?',
-    choices: ['2, and then 2', '2, and then 1', '1, and then 1', '1, and then 2'],
-    answer: 1,
+    choices: ['1, and then 1', '1, and then 2', '2, and then 2', '2, and then 1'],
+    answer: 3,
     because:
       'The head does not know that 2 is committed. Version 1 is committed, too, but it is old, and a client has already seen the newer one.',
   },

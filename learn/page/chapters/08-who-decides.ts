@@ -35,11 +35,11 @@ export const WHO_DECIDES: Chapter = {
   question: {
     text: 'The link between the head and the middle server breaks in both directions. All servers still reach the coordinators. A client writes. What happens?',
     choices: [
+      'a healthy server is removed, and the write completes',
       'the write waits for ever, because no server is dead',
-      'the head continues alone',
-      'a healthy server is removed from the chain, and the write completes',
+      'the head continues alone, and answers the write by itself',
     ],
-    answer: 2,
+    answer: 0,
     because:
       'The neighbours report that their link does not work, and the manager removes one of them. It does not matter which one was at fault.',
   },

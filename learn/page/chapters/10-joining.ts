@@ -51,8 +51,8 @@ export const JOINING: Chapter = {
   summary: 'A new server must have all data before it may answer.',
   question: {
     text: 'n3 has copied everything, and a new configuration makes it a member. n3 knows this at once, but n1 and n2 do not know it yet. A client writes x = 3 through n1 and n2, and the answer is ok. Then a client reads x at n3, which answers reads as soon as it is a member. What does it get?',
-    choices: ['3, because n3 has copied everything', '2, the value before', 'a refusal'],
-    answer: 1,
+    choices: ['3, because n3 has copied everything', 'a refusal', '2, the value before'],
+    answer: 2,
     because:
       'n1 and n2 obey the configuration that they know, so they correctly commit without n3. But n3 believes that it is the tail, and that no write can commit without it.',
   },

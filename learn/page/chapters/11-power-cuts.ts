@@ -26,8 +26,12 @@ export const POWER_CUTS: Chapter = {
     'Replication protects against machines that fail one by one. A power cut can stop all of them at once.',
   question: {
     text: 'x = 1 was written some time ago, and has reached a disk. A write x = 2 is acknowledged when it has arrived at every server, but is on no disk yet. Then all servers lose their power at once, and start again. What does a read return?',
-    choices: ['2, because three servers had it', '1', '2, after the servers have compared their data'],
-    answer: 1,
+    choices: [
+      '1, the value before',
+      '2, because three servers had it',
+      '2, after the servers have compared their data',
+    ],
+    answer: 0,
     because:
       'All three servers have lost their memory. Copies only help against failures that come one by one.',
   },

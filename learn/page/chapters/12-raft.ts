@@ -16,10 +16,10 @@ export const RAFT: Chapter = {
     text: 'The terms in the log of S1 are 5 6 7. S2 and S3 have 5 8, and S2 has just crashed. May S1 be elected?',
     choices: [
       'yes, because it has the longest log',
-      'no, because its last term is lower than that of S3',
       'yes, if S3 is asked first',
+      'no, because its last term is lower than that of S3',
     ],
-    answer: 1,
+    answer: 2,
     shownBy: 'last-term',
     because:
       'Entry 8 is on two of three disks, so it is committed. A new leader must have it. Members make sure of this by comparing last terms before they vote (Raft §5.4.1).',

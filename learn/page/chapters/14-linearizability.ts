@@ -27,8 +27,8 @@ export const LINEARIZABILITY: Chapter = {
     'A history is correct if a single copy, which does one operation at a time, could have given the same answers.',
   question: {
     text: 'In both histories, the first write sets x to 1 and the second one sets it to 2. In history 1, two reads overlap, and return 2 and 1. In history 2, one read returns 2, and a read that begins after its end returns 1. Which history is linearizable?',
-    choices: ['both', 'only history 1', 'only history 2', 'none'],
-    answer: 1,
+    choices: ['only history 1', 'only history 2', 'both', 'none'],
+    answer: 0,
     shownBy: 'history-2',
     because:
       'Reads that overlap may have either order. In history 2, the read of 2 ended first, and 1 is not written again after that.',

@@ -72,10 +72,10 @@ export const GROWING: Chapter = {
     text: 'The key x moves to another chain, which has copied x = 1. The old head appends the entry that ends the copying. Before that entry commits, it accepts x = 2, and the client gets ok. What does a read return after the move?',
     choices: [
       '2, because the write was acknowledged',
-      '1, until the new chain has caught up',
       '1, and the 2 is lost for ever',
+      '1, until the new chain has caught up',
     ],
-    answer: 2,
+    answer: 1,
     because:
       'The new chain copies the log only up to that entry. The write comes after it, and the old chain deletes its keys after the move.',
   },

@@ -16,7 +16,7 @@ export interface Chapter {
   readonly id: string
   readonly number: number
   readonly title: string
-  /** One sentence, for the list of chapters. */
+  /** One sentence. It may give the answer away, so the chapter shows it only after the answer. */
   readonly summary: string
   readonly question: Question
   /** The scenarios in the order in which to run them. Never empty. */

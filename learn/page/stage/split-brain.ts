@@ -101,7 +101,7 @@ export function managerDecides(): readonly StageFrame[] {
   })
   story.change('A', { notes: note('2') })
   story.answer(put, {})
-  story.draw('Now A may answer alone, because B knows that it was removed.', {
+  story.draw('Now A may answer alone, because configuration 2 has no backup to wait for.', {
     arrows: [arrow('A', 'Ann', 'ok')],
     tone: 'good',
   })

@@ -19,7 +19,11 @@ const SIGNS = { question: '?', answer: '!' } as const
 
 function SlideCard({ chapter, slide }: { readonly chapter: Chapter; readonly slide: Slide }) {
   const page = usePage()
-  const { quiz, scenario, revealed } = page.state
+  const { quiz, scenario, revealed, predictions } = page.state
+  // The title of a run may give the answer away, so the runs are only numbered until the reader has chosen.
+  const isAsking = quiz === 'question' && predictions[chapter.id] === undefined && !revealed.has(chapter.id)
+  const title =
+    isAsking && typeof slide !== 'string' ? `Run ${chapter.scenarios.indexOf(slide) + 1}` : titleOf(slide)
   const running = slide === (quiz ?? scenario)
   const isEarly = slide === 'answer' && !revealed.has(chapter.id)
   const open = () => {
@@ -29,7 +33,7 @@ function SlideCard({ chapter, slide }: { readonly chapter: Chapter; readonly sli
   return (
     <li class={running ? 'scenario running' : 'scenario'}>
       <button type="button" class="primary" aria-pressed={running} disabled={isEarly} onClick={open}>
-        <span aria-hidden="true">{typeof slide === 'string' ? SIGNS[slide] : '▶'}</span> {titleOf(slide)}
+        <span aria-hidden="true">{typeof slide === 'string' ? SIGNS[slide] : '▶'}</span> {title}
         {isEarly && ' follows the run'}
       </button>
       {running && typeof slide !== 'string' && (
@@ -60,7 +64,7 @@ function ChapterPage({ chapter }: { readonly chapter: Chapter }) {
     <article>
       <p class="chapter-number">Chapter {chapter.number}</p>
       <h2>{chapter.title}</h2>
-      <p class="summary">{chapter.summary}</p>
+      {isRevealed && <p class="summary">{chapter.summary}</p>}
       <ol class="scenarios" aria-label="scenarios">
         {slidesOf(chapter).map((slide) => (
           <SlideCard key={titleOf(slide)} chapter={chapter} slide={slide} />

@@ -22,20 +22,20 @@ export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter 
             aria-pressed={chosen === i}
             onClick={() => page.set({ predictions: { ...predictions, [id]: i } })}
           >
-            <b>{letterOf(i)}</b> {choice}
+            <b>{labelOf(i)}</b> {choice}
           </button>
         ))}
       </fieldset>
       {isAnswer ? (
         <StopBar tone="good">
           <b>
-            {chosen === question.answer ? 'You were right: it' : 'The answer'} is {letterOf(question.answer)}.
+            {chosen === question.answer ? 'You were right: it' : 'The answer'} is {labelOf(question.answer)}.
           </b>{' '}
           {question.because}
         </StopBar>
       ) : (
         <StopBar>
-          {chosen === undefined ? 'Choose an answer.' : `You predict ${letterOf(chosen)}.`} The run will show
+          {chosen === undefined ? 'Choose an answer.' : `You predict ${labelOf(chosen)}.`} The run will show
           whether it is right.
         </StopBar>
       )}
@@ -43,4 +43,5 @@ export function Quiz({ chapter: { id, question } }: { readonly chapter: Chapter 
   )
 }
 
-const letterOf = (choice: number): string => String.fromCharCode(65 + choice)
+/** Choices have numbers, because letters are the values in the runs. */
+const labelOf = (choice: number): string => `(${choice + 1})`

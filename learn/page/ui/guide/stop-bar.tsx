@@ -85,7 +85,10 @@ export function StopBar(props: StopBarProps) {
           disabled={isLast && after === null}
           onClick={() => move(1)}
         >
-          {isLast && after !== null ? `Next: ${nameOf(after)}` : 'Next'} ›
+          {isLast && after !== null
+            ? `Next: ${page.state.quiz === 'question' ? 'The run' : nameOf(after)}`
+            : 'Next'}{' '}
+          ›
         </button>
         {onGo !== undefined && count > 1 && <Stops at={Math.floor(at)} count={count} onGo={onGo} />}
       </div>
