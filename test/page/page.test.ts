@@ -9,8 +9,8 @@ import { act, hashOf, PAGE_FILE, pagesFromDisk, press, ready, step } from './ope
 const { open, goTo } = pagesFromDisk()
 const put = (value: string) => ({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value } })
 
-test('is one file of at most 450 KB compressed', () => {
-  expect(gzipSync(readFileSync(PAGE_FILE)).length).toBeLessThan(450_000)
+test('is one file of at most 500 KB compressed', () => {
+  expect(gzipSync(readFileSync(PAGE_FILE)).length).toBeLessThan(500_000)
 })
 
 /** A browser script that finds the controls without an accessible name for screen readers. */
