@@ -1,4 +1,6 @@
+import { counter } from '../znode-stage/counter.ts'
 import { lockWithHerd, lockWithoutHerd } from '../znode-stage/locks.ts'
+import { movedWatch } from '../znode-stage/moved-watch.ts'
 import { readyComesBack, readyWithoutWatch, readyWithWatch } from '../znode-stage/ready-file.ts'
 import { staleReads } from '../znode-stage/stale-reads.ts'
 import type { Chapter } from './chapter.ts'
@@ -29,6 +31,13 @@ export const ZOOKEEPER: Chapter = {
       staleReads,
       ['The zxid of each member.'],
     ),
+    scene(
+      'counter',
+      'Two clients add 1',
+      'One write is refused and repeated, and both additions count.',
+      counter,
+      ['The version of /n, and the version in each write.'],
+    ),
     scene('no-watch', 'Without a watch', 'The reader gets the old /a and the new /b.', readyWithoutWatch, [
       'When does the reader check /ready?',
     ]),
@@ -45,6 +54,13 @@ export const ZOOKEEPER: Chapter = {
       'The reader waits for the new /ready, and then gets both new values.',
       readyComesBack,
       ['What has Z2 applied when the reader gets the event?'],
+    ),
+    scene(
+      'moved-watch',
+      'A watch changes servers',
+      'The watch is lost with the connection. The client sets it again, and gets the event that it has missed.',
+      movedWatch,
+      ['Which member knows the watch?'],
     ),
     scene(
       'herd',

@@ -5,7 +5,7 @@
 import type { StageFrame } from '../stage/frame.ts'
 import { REQUESTS as ask, type Reply, ZnodeStage } from './znode-stage.ts'
 
-const CLIENTS = ['c1', 'c2', 'c3', 'c4'] as const
+const CLIENTS = ['Ann', 'Bob', 'Cy', 'Dan'] as const
 const CITES = 'ZooKeeper §2.4'
 
 function open(): ZnodeStage {
@@ -33,38 +33,45 @@ interface LockPlay {
 export function lockWithHerd(): LockPlay {
   const stage = open()
   let waiting: string[] = [...CLIENTS]
-  let holder: string | null = null
-  for (let round = 0; waiting.length > 0; round++) {
-    if (holder !== null) told(stage, holder, ask.remove('/lock'))
-    if (holder !== null) stage.note(holder, ['done'])
-    const woken = waiting.filter((client) => stage.takeEvents(client).length > 0)
-    if (holder !== null)
-      stage.draw(
-        `${holder} deletes /lock, and ${woken.length === 1 ? 'one client wakes up' : `${woken.length} clients wake up`}: ${woken.join(', ')}.`,
-        {
-          tone: woken.length > 1 ? 'bad' : 'plain',
-        },
-      )
-    holder = null
+  let holder = ''
+  const compete = () => {
     for (const client of waiting) {
-      const mine = told(stage, client, ask.create('/lock', '', 'ephemeral'))?.isError === false
-      if (mine) holder = client
-      stage.note(client, [mine ? 'has the lock' : 'has no lock'])
+      const hasLock = told(stage, client, ask.create('/lock', '', 'ephemeral'))?.isError === false
+      if (hasLock) holder = client
+      stage.note(client, [hasLock ? 'has the lock' : 'has no lock'])
     }
     waiting = waiting.filter((client) => client !== holder)
-    stage.draw(
-      waiting.length === 0
-        ? `${holder} creates /lock, and has the lock.`
-        : `All waiting clients try to create /lock. ${holder} has the lock.`,
-      { cites: round === 0 ? CITES : null },
-    )
-    if (waiting.length === 0) break
+  }
+  const watch = () => {
     for (const client of waiting) {
       told(stage, client, ask.exists('/lock', true))
       stage.note(client, ['watches /lock'])
     }
-    stage.draw(`Everybody else sets a watch on /lock: ${waiting.join(', ')}.`)
   }
+  const release = () => {
+    told(stage, holder, ask.remove('/lock'))
+    stage.note(holder, ['done'])
+    for (const client of waiting) if (stage.takeEvents(client).length > 0) stage.note(client, ['wakes up'])
+  }
+  compete()
+  stage.draw('All four clients try to create /lock, and only Ann succeeds, so she has the lock.', {
+    cites: CITES,
+  })
+  watch()
+  stage.draw('The other three set a watch on /lock, and wait.')
+  release()
+  stage.draw('Ann deletes /lock, and all three wake up.', { tone: 'bad' })
+  compete()
+  stage.draw('Bob gets the lock, so Cy and Dan woke up for nothing.')
+  watch()
+  release()
+  stage.draw('Cy and Dan watch again, and both wake up again when Bob deletes /lock.', { tone: 'bad' })
+  compete()
+  watch()
+  stage.draw('Cy gets the lock, and Dan has to watch for a third time.')
+  release()
+  compete()
+  stage.draw('Cy deletes /lock, and Dan gets the lock at last.')
   stage.draw(
     `${CLIENTS.length - 1} clients had to wait: ${stage.wakeUps} wake-ups, and ${CLIENTS.length - 1} of them led to the lock.`,
     { tone: 'bad' },
@@ -78,7 +85,7 @@ export function lockWithHerd(): LockPlay {
  */
 export function lockWithoutHerd(): LockPlay {
   const stage = open()
-  told(stage, 'c1', ask.create('/lock'))
+  told(stage, 'Ann', ask.create('/lock'))
   stage.forgetArrows()
   const paths = new Map<string, string>()
   for (const client of CLIENTS) {
@@ -105,7 +112,7 @@ export function lockWithoutHerd(): LockPlay {
     stage.note(client, ['done'])
     stage.note(next, ['has the lock'])
     stage.draw(
-      `${client} deletes its znode, and ${woken.join(', ')} wakes up. It has the lowest number now.`,
+      `${client} releases the lock, and only ${woken.join(', ')} wakes up, who has the lowest number now.`,
       {
         tone: 'good',
       },

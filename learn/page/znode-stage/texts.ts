@@ -10,7 +10,9 @@ export function nameOfRequest(request: Request): string {
     case 'sync':
       return `${request.type} ${request.path}`
     case 'setData':
-      return `set ${request.path} = ${textOf(request.data)}`
+      return `set ${request.path} = ${textOf(request.data)}${request.version < 0 ? '' : ` if version ${request.version}`}`
+    case 'setWatches':
+      return `watch ${request.data.join(' ')} since zxid ${request.relativeZxid}`
     case 'getData':
     case 'exists':
     case 'getChildren':
@@ -20,10 +22,10 @@ export function nameOfRequest(request: Request): string {
   }
 }
 
-export function textOfResponse(response: Response | null): string {
+export function textOfResponse(response: Response | null, withVersion: boolean): string {
   switch (response?.type) {
     case 'getData':
-      return textOf(response.data)
+      return `${textOf(response.data)}${withVersion ? `, version ${response.stat.version}` : ''}`
     case 'exists':
       return 'it is there'
     case 'getChildren':

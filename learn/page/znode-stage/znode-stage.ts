@@ -9,8 +9,9 @@ import { identitiesOfAddress } from '../../../coordinator/znodes/identities.ts'
 import type { QueueOutbox } from '../../../coordinator/znodes/queue-events.ts'
 import { RequestQueue } from '../../../coordinator/znodes/request-queue.ts'
 import { newTree, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { WatchTable } from '../../../coordinator/znodes/watches.ts'
 import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
-import type { Request, Response } from '../../../protocol/zookeeper/ops.ts'
+import { type Request, type Response, WATCHER_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import type { StageArrow, StageFrame, StageNode, StageTone } from '../stage/frame.ts'
 import { arrow, plainNode, Story } from '../stage/story.ts'
 import { nameOfRequest, textOfEvent, textOfResponse } from './texts.ts'
@@ -18,7 +19,15 @@ import { nameOfRequest, textOfEvent, textOfResponse } from './texts.ts'
 interface StageMember {
   readonly name: string
   readonly tree: ZnodeTree
+  readonly watches: WatchTable
   readonly queue: RequestQueue
+}
+
+interface StageOptions {
+  readonly members: readonly string[]
+  readonly clients: readonly string[]
+  /** An extra detail of each znode that the pictures show. Default: none. */
+  readonly shows?: 'versions' | 'watches'
 }
 
 interface Client {
@@ -47,6 +56,7 @@ export class ZnodeStage {
   readonly #clients = new Map<string, Client>()
   readonly #log: Command[] = []
   readonly #story: Story
+  readonly #shows: StageOptions['shows']
   /** Arrows since the last frame. */
   #arrows: StageArrow[] = []
   readonly #replies = new Map<string, Reply[]>()
@@ -54,7 +64,8 @@ export class ZnodeStage {
   /** The number of watch events delivered to all clients so far. */
   wakeUps = 0
 
-  constructor(options: { readonly members: readonly string[]; readonly clients: readonly string[] }) {
+  constructor(options: StageOptions) {
+    this.#shows = options.shows
     const nodes = [
       ...options.clients.map((name) => plainNode(name, 'client')),
       ...options.members.map((name, i) => plainNode(name, i === 0 ? 'leader' : 'follower')),
@@ -113,6 +124,19 @@ export class ZnodeStage {
     one.connection = connection
   }
 
+  /** Breaks the client's connection. Its session continues. */
+  disconnect(client: string): void {
+    const { member, connection } = this.#client(client)
+    member.queue.step({ type: 'connection-lost', connection })
+    this.#arrows.push(arrow(client, member.name, 'connection', 'lost'))
+  }
+
+  /** Sets the client's watch on a znode again, as a client library does after it has reconnected. */
+  watchAgain(client: string, path: string): void {
+    const relativeZxid = this.#client(client).zxid
+    this.ask(client, { type: 'setWatches', relativeZxid, data: [path], exist: [], child: [] })
+  }
+
   /** Returns the replies that the client has received since the last call. */
   takeReplies(client: string): readonly Reply[] {
     const replies = this.#replies.get(client) ?? []
@@ -131,7 +155,8 @@ export class ZnodeStage {
     caption: string,
     { cites = null, tone = 'plain' }: { readonly cites?: string | null; readonly tone?: StageTone } = {},
   ): void {
-    for (const member of this.#members.values()) this.#story.change(member.name, { notes: notesOf(member) })
+    for (const member of this.#members.values())
+      this.#story.change(member.name, { notes: this.#notesOf(member) })
     this.#story.draw(caption, { cites, tone, arrows: this.#arrows })
     this.#arrows = []
   }
@@ -162,11 +187,22 @@ export class ZnodeStage {
 
   #addMember(name: string, number: number): void {
     const tree = newTree()
-    this.#members.set(name, {
-      name,
-      tree,
-      queue: new RequestQueue({ member: number, tree, out: this.#outbox(name) }),
-    })
+    const watches = new WatchTable()
+    const queue = new RequestQueue({ member: number, tree, watches, out: this.#outbox(name) })
+    this.#members.set(name, { name, tree, watches, queue })
+  }
+
+  #notesOf({ tree, watches }: StageMember): readonly string[] {
+    const notes = [`zxid ${tree.zxid}`]
+    for (const [path, { data, dataVersion }] of tree.nodes) {
+      if (FOUNDED.includes(path)) continue
+      notes.push(textOf(data) === '' ? path : `${path} = ${textOf(data)}`)
+      if (this.#shows === 'versions') notes.push(`version ${dataVersion}`)
+      if (this.#shows !== 'watches') continue
+      for (const { name, connection } of this.#clients.values())
+        if (watches.has(WATCHER_TYPES.data, path, connection)) notes.push(`${name} watches ${path}`)
+    }
+    return notes
   }
 
   /** Opens a client's session. Clients are assigned to the coordinators round-robin. */
@@ -206,7 +242,7 @@ export class ZnodeStage {
       reply: (connection, _xid, zxid, err, response) => {
         const client = clientOf(connection)
         if (client === undefined) return
-        const text = err === 0 ? textOfResponse(response) : zkErrorName(err)
+        const text = err === 0 ? textOfResponse(response, this.#shows === 'versions') : zkErrorName(err)
         client.zxid = Math.max(client.zxid, zxid)
         this.#replies.set(client.name, [
           ...(this.#replies.get(client.name) ?? []),
@@ -229,14 +265,6 @@ export class ZnodeStage {
   }
 }
 
-function notesOf({ tree }: StageMember): readonly string[] {
-  const znodes = [...tree.nodes].filter(([path]) => !FOUNDED.includes(path))
-  return [
-    `zxid ${tree.zxid}`,
-    ...znodes.map(([path, { data }]) => (textOf(data) === '' ? path : `${path} = ${textOf(data)}`)),
-  ]
-}
-
 /** Constructors for the requests that the scenes send. */
 export const REQUESTS = {
   create: (
@@ -251,7 +279,12 @@ export const REQUESTS = {
     flags: flags === 'plain' ? 0 : flags === 'ephemeral' ? 1 : 3,
   }),
   remove: (path: string): Request => ({ type: 'delete', path, version: -1 }),
-  set: (path: string, data: string): Request => ({ type: 'setData', path, data: bytesOf(data), version: -1 }),
+  set: (path: string, data: string, version = -1): Request => ({
+    type: 'setData',
+    path,
+    data: bytesOf(data),
+    version,
+  }),
   get: (path: string, watch = false): Request => ({ type: 'getData', path, watch }),
   exists: (path: string, watch = false): Request => ({ type: 'exists', path, watch }),
   children: (path: string): Request => ({ type: 'getChildren', path, watch: false }),

@@ -1,0 +1,43 @@
+/**
+ * Two clients add 1 to a counter, each with a loop of `getData` and a `setData` that names the version that
+ * it has read (ZooKeeper §2.2).
+ */
+import type { StageFrame } from '../stage/frame.ts'
+import { REQUESTS as ask, type Reply, ZnodeStage } from './znode-stage.ts'
+
+export function counter(): readonly StageFrame[] {
+  const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'versions' })
+  const applyAll = () => {
+    stage.apply('Z1')
+    stage.apply('Z2')
+  }
+  const read = (client: string): Reply | undefined => {
+    stage.ask(client, ask.get('/n'))
+    return stage.takeReplies(client).at(-1)
+  }
+  const addOne = (client: string, reply: Reply | undefined) => {
+    if (reply?.response?.type !== 'getData') throw new Error(`${client} has not read /n`)
+    const { data, stat } = reply.response
+    const value = Number(new TextDecoder().decode(data ?? undefined))
+    stage.ask(client, ask.set('/n', String(value + 1), stat.version))
+    applyAll()
+    stage.note(client, [stage.takeReplies(client).at(-1)?.isError ? 'starts again' : 'done'])
+  }
+  stage.ask('Ann', ask.create('/n', '10'))
+  applyAll()
+  stage.forgetArrows()
+  stage.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')
+  const [ann, bob] = [read('Ann'), read('Bob')]
+  stage.draw('Both read 10, together with the version, which counts the changes of the znode.')
+  addOne('Ann', ann)
+  stage.draw('Ann writes 11 on the condition that the version is still 0, and she succeeds.', {
+    cites: 'ZooKeeper §2.2',
+  })
+  addOne('Bob', bob)
+  stage.draw('Bob tries the same, but the version is now 1, so his write is refused.', { tone: 'bad' })
+  const again = read('Bob')
+  stage.draw('Bob starts again, and reads 11 with version 1.')
+  addOne('Bob', again)
+  stage.draw('This time his write succeeds: /n is 12, and no addition was lost.', { tone: 'good' })
+  return stage.frames
+}

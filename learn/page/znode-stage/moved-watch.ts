@@ -1,0 +1,37 @@
+/**
+ * A client with a watch moves to another coordinator, and the znode changes meanwhile. Only the coordinator
+ * to which a client is connected knows its watches (ZooKeeper §4.4).
+ */
+import type { StageFrame } from '../stage/frame.ts'
+import { REQUESTS as ask, ZnodeStage } from './znode-stage.ts'
+
+export function movedWatch(): readonly StageFrame[] {
+  const stage = new ZnodeStage({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'], shows: 'watches' })
+  const applyAll = () => {
+    stage.apply('Z1')
+    stage.apply('Z2')
+  }
+  stage.ask('Ann', ask.create('/x', 'old'))
+  applyAll()
+  stage.forgetArrows()
+  stage.ask('Bob', ask.get('/x', true))
+  stage.draw('Bob reads /x at Z2 and sets a watch, which only Z2 knows.', { cites: 'ZooKeeper §4.4' })
+  stage.disconnect('Bob')
+  stage.draw('His connection breaks, and Z2 forgets the watch.')
+  stage.ask('Ann', ask.set('/x', 'new'))
+  applyAll()
+  stage.draw('Ann changes /x, and nobody tells Bob.', { tone: 'bad' })
+  stage.move('Bob', 'Z1')
+  applyAll()
+  stage.draw('Bob continues his session at Z1, which knows nothing of his watch.')
+  stage.watchAgain('Bob', '/x')
+  stage.draw(
+    'His client sends the watch with the last zxid that he saw. /x is newer, so the event comes at once.',
+    {
+      tone: 'good',
+    },
+  )
+  stage.ask('Bob', ask.get('/x', true))
+  stage.draw('A watch fires only once, so Bob sets a new one when he reads the new value.')
+  return stage.frames
+}
