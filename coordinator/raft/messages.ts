@@ -64,7 +64,8 @@ export interface AppendEntries {
 
 /**
  * The follower's log disagrees with the leader's at `prevIndex`. With these fields, the leader can skip back
- * over all entries of a term in one round trip, instead of one entry (Raft §5.3, end).
+ * over all entries of a term in one round trip, instead of one entry (Raft §5.3, end). The names of the
+ * fields, and `xLen` itself, come from the Raft lecture of MIT's course 6.824, and not from the paper.
  */
 export interface Conflict {
   readonly type: 'conflict'

@@ -11,7 +11,7 @@ const DESK = { width: 1280, height: 800 }
 const PICTURES = [
   { name: 'not-linearizable', address: '7/old-clean/6', screen: DESK },
   { name: 'race', address: '15/reads/3', screen: DESK },
-  { name: 'stage', address: '12/last-term/12', screen: DESK },
+  { name: 'stage', address: '12/last-term/5', screen: DESK },
   ...['7/old-clean/6', '9/lease/6', '15/slow/3'].flatMap((address) =>
     Object.entries(SCREENS).map(([name, screen]) => ({
       name: `chapter-${Number.parseInt(address, 10)}-${name}`,

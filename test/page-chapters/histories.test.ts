@@ -13,7 +13,9 @@ const FILES = [
   'lecture-4-two-orders.ndjson',
 ]
 
-const histories = LINEARIZABILITY.scenarios.map((scenario, i) => ({ scenario, file: FILES[i] ?? '' }))
+const histories = LINEARIZABILITY.scenarios
+  .filter(({ kind }) => kind === 'history')
+  .map((scenario, i) => ({ scenario, file: FILES[i] ?? '' }))
 
 describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   if (scenario.kind !== 'history') throw new Error('not a history')

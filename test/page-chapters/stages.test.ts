@@ -8,10 +8,10 @@ import {
   whyNotTheLongest,
 } from '../../learn/page/raft-board/scenes.ts'
 import { roundsOf, type StageFrame } from '../../learn/page/stage/frame.ts'
+import { checkStage } from '../../learn/page/stage/verdict.ts'
 import { lockWithHerd, lockWithoutHerd } from '../../learn/page/znode-stage/locks.ts'
 import { readyComesBack, readyWithoutWatch, readyWithWatch } from '../../learn/page/znode-stage/ready-file.ts'
 import { staleReads } from '../../learn/page/znode-stage/stale-reads.ts'
-import { checkStage } from './checker.ts'
 
 const stages = CHAPTERS.flatMap(({ id, scenarios }) =>
   scenarios.flatMap((scenario) =>
@@ -74,7 +74,7 @@ describe('Raft on the board', () => {
     const frames = whyNotTheLongest({ longestLogWins: true })
     const end = last(frames)
     expect(end.tone).toBe('bad')
-    expect(end.caption).toContain('S3 stops: LeaderCompleteness')
+    expect(nodeOf(end, 'S3').notes).toContain('stopped: LeaderCompleteness')
     expect(nodeOf(end, 'S1').role).toBe('leader')
     expect(logOf(end, 'S3')).toBe('5 8')
     expect(nodeOf(end, 'S3').slots.every(({ mark }) => mark === 'committed')).toBe(true)
@@ -82,24 +82,21 @@ describe('Raft on the board', () => {
 
   test('the higher last term wins: S3 is elected, and S1 drops 6 and 7', () => {
     const frames = whyNotTheLongest({ longestLogWins: false })
-    expect(captions(frames)).toContain('S3 would not vote for S1.')
     expect(frames.some((frame) => nodeOf(frame, 'S1').role === 'leader')).toBe(false)
     const dropped = frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))
     expect(dropped).toEqual(['6', '7'])
     expect(nodeOf(last(frames), 'S3').role).toBe('leader')
-    for (const id of ['S1', 'S2', 'S3']) expect(logOf(last(frames), id)).toBe('5 8 9')
+    for (const id of ['S1', 'S3']) expect(logOf(last(frames), id)).toBe('5 8 9')
   })
 
   test.each([
-    ['leader-lacks-term', 'XTerm 5, XIndex 2', ['5', '5']],
-    ['leader-has-term', 'XTerm 4, XIndex 1', ['4', '4']],
-    ['log-too-short', 'XLen 1', []],
-  ] as const)('fast backup, %s: one refusal, then all from 2 on', (which, said, dropped) => {
+    ['leader-lacks-term', ['5', '5']],
+    ['leader-has-term', ['4', '4']],
+    ['log-too-short', []],
+  ] as const)('fast backup, %s: one refusal, then all from 2 on', (which, dropped) => {
     const frames = fastBackup(which)
     const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
     expect(refusals).toHaveLength(1)
-    expect(captions(frames)).toContain(said)
-    expect(captions(frames)).toContain('S2 sends 6 6 7, to follow entry 1 of term 4.')
     expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
     expect(logOf(last(frames), 'S1')).toBe('4 6 6 7')
   })
@@ -111,7 +108,7 @@ describe('Raft on the board', () => {
       return leaders.length === 2 && leaders.every(({ term }) => term === 1)
     })
     expect(both).toBe(true)
-    expect(last(frames).caption).toContain('ElectionSafety')
+    expect(nodeOf(last(frames), 'S1').notes).toContain('stopped: ElectionSafety')
   })
 
   test('with the vote on the disk no term has two', () => {
@@ -139,9 +136,9 @@ describe('Raft on the board', () => {
 
   test('who can win, by the logs that the reader writes', () => {
     const winners = (logs: Record<string, string>) => last(whoCanWin(logs)).caption
-    expect(winners({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toBe('Who can be elected: S2, S3.')
-    expect(winners({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toBe('Who can be elected: S2, S3.')
-    expect(winners({ S1: '', S2: '', S3: '' })).toBe('Who can be elected: S1, S2, S3.')
+    expect(winners({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toContain('logs, S2 and S3 can be')
+    expect(winners({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toContain('logs, S2 and S3 can be')
+    expect(winners({ S1: '', S2: '', S3: '' })).toContain('logs, S1, S2 and S3 can be')
   })
 
   test.each([

@@ -1,5 +1,11 @@
 import { whoCanWin } from '../raft-board/elections.ts'
-import { fastBackup, forgottenVote, lateSnapshot, whyNotTheLongest } from '../raft-board/scenes.ts'
+import {
+  fastBackup,
+  firstElection,
+  forgottenVote,
+  lateSnapshot,
+  whyNotTheLongest,
+} from '../raft-board/scenes.ts'
 import type { Chapter } from './chapter.ts'
 import { scene } from './scene.ts'
 
@@ -22,9 +28,16 @@ export const RAFT: Chapter = {
     answer: 2,
     shownBy: 'last-term',
     because:
-      'Entry 8 is on two of three disks, so it is committed. A new leader must have it. Members make sure of this by comparing last terms before they vote (Raft §5.4.1).',
+      'The leader of term 8 stored its own entry on two of three disks, so that entry is committed. A new leader must have it. Members make sure of this by comparing last terms before they vote (Raft §5.4.1).',
   },
   scenarios: [
+    scene(
+      'first-election',
+      'Timers, heartbeats and a first election',
+      'S2 times out first, and leads term 1. When its heartbeats stop, S1 is elected in term 2.',
+      firstElection,
+      ['Whose timer runs out first?', 'What sets a timer back?'],
+    ),
     scene(
       'longest',
       'The longest log wins',

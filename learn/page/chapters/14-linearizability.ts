@@ -1,5 +1,7 @@
+import { quorumReads } from '../stage/write-back.ts'
 import type { Bar } from './bars.ts'
 import type { Chapter, HistoryScenario } from './chapter.ts'
+import { scene } from './scene.ts'
 
 /** One operation, drawn as a bar as in MIT 6.824's lecture on linearizability. */
 type Row = readonly [client: string, kind: Bar['kind'], value: number, from: number, to: number]
@@ -62,5 +64,25 @@ export const LINEARIZABILITY: Chapter = {
       ['C2', 'read', 1, 8.5, 14],
       ['C2', 'read', 2, 16, 22],
     ]),
+    {
+      ...scene(
+        'no-write-back',
+        'A quorum without write-back, and its stale read',
+        'Not linearizable: Bob reads the new value, and then the old one.',
+        () => quorumReads({ writesBack: false }),
+        ['Which replicas have the new value when Bob first gets it?'],
+      ),
+      expect: 'not-linearizable',
+    },
+    {
+      ...scene(
+        'write-back',
+        'A quorum with write-back',
+        'Linearizable: the first read stores the new value at a quorum, so the second one finds it.',
+        () => quorumReads({ writesBack: true }),
+        ['What does A do before it answers Bob?'],
+      ),
+      expect: 'linearizable',
+    },
   ],
 }

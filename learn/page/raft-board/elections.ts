@@ -15,29 +15,34 @@ const TERM_MAX = 99
 export function whoCanWin(texts: Readonly<Record<string, string>>): readonly StageFrame[] {
   const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, termsOf(id, text)]))
   checkMatching(logs)
-  const frames: StageFrame[] = []
+  const start = new RaftBoard({ logs })
+  start.draw(
+    'A server votes only for a log that is at least as up to date as its own: the last terms decide, and then the lengths. Each server gets one try, always from these logs.',
+    { cites: 'Raft §5.4.1' },
+  )
   const winners: string[] = []
-  for (const id of Object.keys(logs)) {
+  const tries = Object.keys(logs).flatMap((id) => {
     const board = new RaftBoard({ logs })
-    board.draw(`${id} is the first whose timer runs out.`)
     board.stand(id)
-    board.deliverAll(() => board.leaders.length > 0)
+    const voters = board
+      .deliver(2)
+      .flatMap(({ from, message }) => (message.type === 'pre-vote-reply' && message.granted ? [from] : []))
+    board.settle(() => board.leaders.length > 0)
     const won = board.leaders.includes(id)
     if (won) winners.push(id)
-    board.draw(won ? `${id} is elected.` : `${id} is not elected.`, { tone: won ? 'good' : 'plain' })
-    frames.push(...board.frames)
-  }
-  const last = frames.at(-1)
-  if (last !== undefined)
-    frames.push({
-      ...last,
-      arrows: [],
-      tone: 'plain',
-      cites: 'Raft §5.4.1',
-      caption: `Who can be elected: ${winners.join(', ')}.`,
-    })
-  return frames
+    const support =
+      voters.length === 0
+        ? 'Every other log is more up to date, so nobody else would vote for it.'
+        : `Its log is up to date enough for ${listOf(voters)}.`
+    const result = won ? 'With its own vote, it has a majority, and is elected.' : 'It is not elected.'
+    board.draw(`Suppose that ${id} times out first. ${support} ${result}`, { tone: won ? 'good' : 'plain' })
+    return board.frames
+  })
+  start.draw(`With these logs, ${listOf(winners)} can be elected. The timers decide who tries first.`)
+  return [...start.frames.slice(0, 1), ...tries, ...start.frames.slice(1)]
 }
+
+const listOf = (names: readonly string[]): string => names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
 
 function termsOf(id: string, text: string): readonly number[] {
   const words = text.trim() === '' ? [] : text.trim().split(/[\s,]+/)

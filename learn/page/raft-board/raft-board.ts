@@ -1,7 +1,7 @@
 /**
  * A few servers that run the real Raft code step by step, for the tutorial's pictures. Nothing happens
- * automatically, and disk writes take no time. All messages in flight are delivered together (a wave), and
- * each wave becomes one picture (a frame).
+ * automatically, and disk writes take no time. All messages in flight are delivered together (a wave). A
+ * picture (a frame) shows the servers, and the waves that `deliver` has passed on since the previous one.
  */
 
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
@@ -14,46 +14,51 @@ import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
 import { EMPTY_DISK, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
 import type { Drawn, StageArrow, StageFrame, StageNode, StageSlot } from '../stage/frame.ts'
-import { captionOf, fieldsOf, labelOf, type Travelling } from './captions.ts'
+import { fieldsOf, labelOf, type Travelling } from './labels.ts'
 
 interface RaftBoardSetup {
   /** The terms of each log's entries, from index 1. */
   readonly logs: Readonly<Record<string, readonly number[]>>
-  /** The term that every server has reached. Default: the highest one in any log. */
-  readonly term?: number
+  /**
+   * The election timeout that each server draws, in ticks. If they are given, the pictures show the timers.
+   * Default: the longest for all, so that the script decides which server becomes a candidate.
+   */
+  readonly timeouts?: Readonly<Record<string, number>>
   /** Switches off the rule that a higher last term wins against a longer log (Raft §5.4.1). */
   readonly longestLogWins?: boolean
 }
 
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
-/**
- * A fake random number generator that gives every server the longest election timeout. So the tutorial's
- * script, and not chance, decides which server becomes a candidate.
- */
-const LATE = { next: () => 0.999 }
+/** Creates a fake random number generator, from which Raft always draws this election timeout. */
+const drawing = (ticks = LIMITS.electionTicksMax) => ({
+  next: () =>
+    (ticks - LIMITS.electionTicksMin + 0.5) / (LIMITS.electionTicksMax - LIMITS.electionTicksMin + 1),
+})
 const WAVES_MAX = 60
 const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class RaftBoard {
   readonly frames: StageFrame[] = []
-  /** The invariant whose violation stopped a server's Raft code, or null. */
-  violation: string | null = null
+  /** The invariant that has stopped a server's Raft code, by server. */
+  readonly #violations = new Map<string, string>()
   readonly #servers = new Map<string, RaftNode>()
   readonly #cut = new Set<string>()
   #inFlight: Travelling[] = []
   #before = new Map<string, readonly StageSlot[]>()
   #proposals = 0
-  /** True while the messages in flight are duplicates of messages that were delivered earlier. */
-  #isOld = false
+  /** The messages of the next picture. */
+  readonly #arrows: StageArrow[] = []
+  readonly #showsTimers: boolean
 
-  constructor({ logs, term, longestLogWins = false }: RaftBoardSetup) {
-    const known = Math.max(term ?? 0, ...Object.values(logs).flat())
+  constructor({ logs, timeouts, longestLogWins = false }: RaftBoardSetup) {
+    this.#showsTimers = timeouts !== undefined
+    const known = Math.max(0, ...Object.values(logs).flat())
     for (const [id, terms] of Object.entries(logs)) {
       const server = new RaftNode({
         id: asMemberId(id),
         voters: Object.keys(logs).map(asMemberId),
         limits: LIMITS,
-        rng: LATE,
+        rng: drawing(timeouts?.[id]),
         disk: {
           ...EMPTY_DISK,
           hardState: { term: asTerm(known), votedFor: null },
@@ -121,6 +126,18 @@ export class RaftBoard {
     }
   }
 
+  /** Lets a server win an election, without drawing its messages. */
+  elect(id: string): void {
+    this.stand(id)
+    this.settle(() => this.leaders.includes(id))
+  }
+
+  /** Lets time pass at all servers. No message is delivered meanwhile. */
+  tick(count: number): void {
+    for (let tick = 0; tick < count; tick++)
+      for (const id of this.#servers.keys()) this.#step(id, { type: 'tick' })
+  }
+
   /** The leader takes a client's command. */
   propose(id: string, command: string): void {
     const commands = [{ id: asProposalId(++this.#proposals), command: bytesOf(command) }]
@@ -143,43 +160,39 @@ export class RaftBoard {
   /** A copy of a message that was delivered long ago arrives again. */
   again(message: Travelling): void {
     this.#inFlight.push(message)
-    this.#isOld = true
   }
 
   /**
-   * Delivers the messages in flight and their consequences, wave by wave, until none are left or `until`
-   * returns true. Each wave becomes one frame.
+   * Delivers some waves of messages, which the next picture shows.
    *
-   * @returns all messages that were delivered.
+   * @returns the messages, including the lost ones.
    */
-  deliverAll(until: () => boolean = () => false): readonly Travelling[] {
-    const delivered: Travelling[] = []
-    for (let wave = 0; wave < WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++) {
-      const messages = this.#inFlight
-      this.#inFlight = []
-      const arrows = messages.map((each) => this.#deliver(each, delivered))
-      if (this.violation !== null) {
-        this.draw(this.violation, { arrows, tone: 'bad' })
-        return delivered
+  deliver(waves: number): readonly Travelling[] {
+    const sent: Travelling[] = []
+    for (let wave = 0; wave < waves; wave++)
+      for (const each of this.#inFlight.splice(0)) {
+        sent.push(each)
+        this.#arrows.push(this.#deliver(each))
       }
-      const old = this.#isOld ? 'An old copy of this message arrives: ' : ''
-      this.#isOld = false
-      this.draw(old + captionOf(messages), { arrows, cites: messages.some(isConflict) ? 'Raft §5.3' : null })
-    }
-    return delivered
+    return sent
   }
 
-  draw(caption: string, { arrows = [], tone = 'plain', cites = null }: Drawn = {}): void {
+  /** Delivers waves that no picture shows, until no message is left or `until` returns true. */
+  settle(until: () => boolean = () => false): void {
+    for (let wave = 0; wave < WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
+      for (const each of this.#inFlight.splice(0)) this.#deliver(each)
+  }
+
+  draw(caption: string, { tone = 'plain', cites = null }: Omit<Drawn, 'arrows'> = {}): void {
+    const arrows = this.#arrows.splice(0)
     const nodes = [...this.#servers.keys()].map((id) => this.#node(id))
     this.frames.push({ caption, cites, nodes, arrows, tone, operations: [] })
     for (const id of this.#servers.keys()) this.#before.set(id, this.#slots(id))
   }
 
-  #deliver({ from, to, message }: Travelling, delivered: Travelling[]): StageArrow {
+  #deliver({ from, to, message }: Travelling): StageArrow {
     const drawn = { from, to, label: labelOf(message), fields: fieldsOf(message) }
-    if (!this.#server(to).up || this.#cut.has(`${from} ${to}`) || this.violation !== null)
-      return { ...drawn, outcome: 'lost' }
-    delivered.push({ from, to, message })
+    if (!this.#server(to).up || this.#cut.has(`${from} ${to}`)) return { ...drawn, outcome: 'lost' }
     this.#step(to, { type: 'message', from: asMemberId(from), message })
     return { ...drawn, outcome: isRefusal(message) ? 'refused' : 'delivered' }
   }
@@ -195,7 +208,7 @@ export class RaftBoard {
       finish(server.step(event))
     } catch (error) {
       if (!(error instanceof InvariantViolation)) throw error
-      this.violation = `${id} stops: ${error.message}`
+      this.#violations.set(id, error.invariant)
       server.crash()
     }
   }
@@ -227,6 +240,9 @@ export class RaftBoard {
     const notes = [`commit ${raft.commit}`]
     if (raft.votedFor !== null) notes.push(`voted for ${raft.votedFor} in term ${raft.term}`)
     if (raft.log.snapshot.lastIndex > 0) notes.push(`snapshot up to ${raft.log.snapshot.lastIndex}`)
+    if (this.#showsTimers && up && raft.role.type !== 'leader')
+      notes.push(`timer ${raft.electionElapsed} of ${raft.electionTimeout}`)
+    if (this.#violations.has(id)) notes.push(`stopped: ${this.#violations.get(id)}`)
     return {
       id,
       role: up ? raft.role.type : 'down',
@@ -244,9 +260,6 @@ export class RaftBoard {
  */
 const entriesOf = (terms: readonly number[]): readonly LogEntry[] =>
   terms.map((term, i) => ({ term: asTerm(term), index: asLogIndex(i + 1), command: bytesOf(`${term}`) }))
-
-const isConflict = ({ message }: Travelling) =>
-  message.type === 'append-reply' && message.outcome.type === 'conflict'
 
 const isRefusal = (message: RaftMessage): boolean =>
   ((message.type === 'vote-reply' || message.type === 'pre-vote-reply') && !message.granted) ||

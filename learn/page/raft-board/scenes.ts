@@ -1,6 +1,56 @@
-/** The Raft examples of chapter 12. Each function returns a series of pictures. */
+/**
+ * The Raft runs of chapter 12. Each function returns a picture for each stop.
+ * test/page-chapters/raft-stops.test.ts holds every sentence to the state of the cores.
+ */
 import type { StageFrame } from '../stage/frame.ts'
 import { RaftBoard } from './raft-board.ts'
+
+/** Shows Raft's ordinary life: timers, a first election, heartbeats, a command, and a second election. */
+export function firstElection(): readonly StageFrame[] {
+  const board = new RaftBoard({ logs: { S1: [], S2: [], S3: [] }, timeouts: { S1: 15, S2: 12, S3: 18 } })
+  board.draw(
+    'Three servers start as followers, without a leader. Each has an election timer with a random timeout: here 15, 12 and 18 ticks of its clock.',
+    { cites: 'Raft §5.2' },
+  )
+  board.tick(12)
+  board.deliver(2)
+  board.draw(
+    'The timer of S2 runs out first. In a trial round, the pre-vote, the others say that they would vote for it. So S2 becomes a candidate in term 1.',
+    { cites: 'Raft thesis §9.6' },
+  )
+  board.deliver(2)
+  board.draw(
+    'S2 has voted for itself, and asks for the other votes. Each server has one vote in a term, and two of three make S2 the leader.',
+  )
+  board.deliver(2)
+  board.settle()
+  board.draw(
+    'The leader begins its log with an empty entry, shown by its term, 1. An entry of its own term is committed once a majority has it on disk.',
+    { cites: 'Raft §5.3' },
+  )
+  board.tick(2)
+  board.deliver(1)
+  board.draw(
+    'Every 2 ticks, the leader sends a heartbeat, which sets the timers back to 0. While heartbeats arrive, nobody starts an election.',
+  )
+  board.settle()
+  board.propose('S2', 'a')
+  board.deliver(2)
+  board.draw(
+    'The command of a client becomes the second entry. After one round trip, the leader commits it. The followers learn this from its next message.',
+  )
+  board.settle()
+  board.crash('S2')
+  board.tick(14)
+  board.draw('S2 crashes, and the heartbeats stop. The followers hear nothing, so their timers run on.')
+  board.tick(1)
+  board.deliver(4)
+  board.draw(
+    'The timer of S1 runs out first, and the vote of S3 makes it the leader of term 2. It has both committed entries, so nothing is lost.',
+    { tone: 'good' },
+  )
+  return board.frames
+}
 
 /**
  * Shows why the longest log must not win an election. S1 led terms 5, 6 and 7, but only its entry of term 5
@@ -13,75 +63,90 @@ export function whyNotTheLongest({
 }): readonly StageFrame[] {
   const board = new RaftBoard({ logs: { S1: [5, 6, 7], S2: [5], S3: [5] }, longestLogWins })
   board.crash('S1')
+  board.draw('S1 led terms 5, 6 and 7, and has crashed. Only its entry of term 5 reached the others.')
+  board.elect('S2')
+  board.deliver(2)
+  board.settle()
   board.draw(
-    'S1 led terms 5, 6 and 7. Its entry of term 5 reached all three. Its entries of terms 6 and 7 reached no other server.',
-  )
-  board.stand('S2')
-  board.deliverAll()
-  board.draw(
-    'S2 leads term 8. Its entry is on two of three disks. So it is committed, and clients may have their answer.',
+    'S2 is elected in term 8. Its new entry is of its own term and on two of three disks, so it is committed.',
   )
   board.crash('S2')
   board.restart('S1')
-  board.draw('Now S2 crashes, and S1 comes back. S1 has the longest log: 5 6 7, where S3 has 5 8.')
+  board.draw('Now S2 crashes, and S1 comes back. S1 has the longest log, but it lacks the committed entry.')
   board.stand('S1')
-  board.deliverAll()
-  board.draw('S1 asked in term 7, and learns that term 8 has begun. It asks again in a newer term.')
+  board.deliver(2)
+  board.draw('S1 times out while it is still in term 7. S3 refuses, and S1 learns that term 8 has begun.')
   board.stand('S1')
-  board.deliverAll()
-  if (board.violation !== null) return board.frames
+  if (longestLogWins) {
+    board.deliver(4)
+    board.draw(
+      'S1 tries again. With the wrong rule, S3 compares only the lengths of the logs, and votes for S1. So S1 leads term 9.',
+    )
+    board.deliver(3)
+    board.draw(
+      'To copy the log of S1, S3 would have to delete the committed entry of term 8. Our code stops S3 instead (LeaderCompleteness).',
+      { tone: 'bad' },
+    )
+    return board.frames
+  }
+  board.deliver(2)
   board.draw(
-    'S1 gets no vote, because its last entry has term 7, and the last entry of S3 has term 8. The committed entry is safe.',
-    {
-      tone: 'good',
-      cites: 'Raft §5.4.1',
-    },
+    'S1 tries again, and S3 refuses again: the last entry of S1 has term 7, and its own has term 8. The higher last term counts before the length.',
+    { cites: 'Raft §5.4.1' },
   )
-  board.restart('S2')
   board.stand('S3')
-  board.deliverAll()
+  board.deliver(4)
+  board.draw('Then S3 times out. By the same rule, S1 votes for it, and S3 leads term 9.')
+  board.deliver(4)
   board.draw(
-    'S3 is elected instead. S1 deletes its entries of terms 6 and 7, which were never committed, and takes the entry of term 8.',
-    {
-      tone: 'good',
-      cites: 'Raft §5.3',
-    },
+    'S1 deletes its entries of terms 6 and 7, which were never committed, and copies the log of S3. The committed entry is safe.',
+    { tone: 'good', cites: 'Raft §5.3' },
   )
   return board.frames
 }
 
-type BackupCase = 'leader-lacks-term' | 'leader-has-term' | 'log-too-short'
+/** The three cases of fast backup: the follower's log, its refusal, and what the leader concludes. */
+const BACKUPS = {
+  'leader-lacks-term': {
+    log: [4, 5, 5],
+    refusal: 'It reports that it has term 5 there (XTerm), and that this term begins at index 2 (XIndex).',
+    conclusion: 'S2 has no entry of term 5, so it skips that whole term, and sends its log from index 2.',
+  },
+  'leader-has-term': {
+    log: [4, 4, 4],
+    refusal: 'It reports that it has term 4 there (XTerm), and that this term begins at index 1 (XIndex).',
+    conclusion: 'S2 has term 4 as well, but only up to index 1. So it sends its log from index 2.',
+  },
+  'log-too-short': {
+    log: [4],
+    refusal: 'It reports that it has no entry there, and that its log has the length 1 (XLen).',
+    conclusion: 'S2 continues right after the end of that log, and sends its own from index 2.',
+  },
+} as const
 
-const FOLLOWERS: Readonly<Record<BackupCase, readonly number[]>> = {
-  'leader-lacks-term': [4, 5, 5],
-  'leader-has-term': [4, 4, 4],
-  'log-too-short': [4],
-}
-
-const BACKED_UP: Readonly<Record<BackupCase, string>> = {
-  'leader-lacks-term':
-    'The leader has no entry of term 5 (XTerm). It skips all entries of this term, and continues from XIndex, which is 2.',
-  'leader-has-term':
-    'The leader has an entry of term 4 (XTerm). The logs may agree up to its last entry of this term, so it continues after that entry, from index 2.',
-  'log-too-short': 'The log of the follower ends at index 1 (XLen). The leader continues from index 2.',
-}
-
-/**
- * S2 is the leader, and its log has the terms 4 6 6. It must find the index where the log of S1 begins to
- * differ.
- */
-export function fastBackup(which: BackupCase): readonly StageFrame[] {
-  const board = new RaftBoard({ logs: { S1: FOLLOWERS[which], S2: [4, 6, 6], S3: [4, 6, 6] } })
-  board.cut('S1', 'S2')
-  board.cut('S1', 'S3')
-  board.draw('S1 has been away. S2 and S3 have 4 6 6.')
-  board.stand('S2')
-  board.deliverAll()
-  board.heal()
-  board.draw('S2 leads term 7 and S1 is back. S2 does not know what S1 has.')
+/** Shows how S2, a leader with the log 4 6 6, finds the index where the log of S1 begins to differ. */
+export function fastBackup(which: keyof typeof BACKUPS): readonly StageFrame[] {
+  const { log, refusal, conclusion } = BACKUPS[which]
+  const board = new RaftBoard({ logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] } })
+  board.crash('S1')
+  board.draw(`S1 is down, with the log ${log.join(' ')}. It has missed both entries of term 6.`)
+  board.elect('S2')
+  board.deliver(2)
+  board.settle()
+  board.draw('S2 is elected in term 7. It does not know what S1 has, and assumes the same log as its own.')
+  board.restart('S1')
   board.heartbeat('S2')
-  board.deliverAll()
-  board.draw(`${BACKED_UP[which]} One refusal was enough.`, { tone: 'good', cites: 'Raft §5.3' })
+  board.deliver(1)
+  board.draw('S1 comes back. The next heartbeat also checks its log: does it have term 6 at index 3?')
+  board.deliver(1)
+  board.draw(`S1 refuses. ${refusal}`)
+  board.deliver(1)
+  board.draw(conclusion)
+  board.deliver(1)
+  board.draw(
+    'The logs agree after one refusal. A leader that goes back by one entry at a time would have needed two, and far more with long logs.',
+    { tone: 'good', cites: 'Raft §5.3' },
+  )
   return board.frames
 }
 
@@ -89,46 +154,49 @@ export function fastBackup(which: BackupCase): readonly StageFrame[] {
 export function forgottenVote({ forgetful }: { readonly forgetful: boolean }): readonly StageFrame[] {
   const board = new RaftBoard({ logs: { S1: [], S2: [], S3: [] } })
   board.cut('S1', 'S3')
-  board.draw('There are three empty servers. S1 and S3 cannot reach each other, but both can reach S2.')
   board.stand('S1')
-  board.deliverAll(() => board.leaders.includes('S1'))
+  board.deliver(2)
+  board.draw('S1 and S3 cannot reach each other, but both can reach S2. S1 becomes a candidate in term 1.')
+  board.deliver(2)
+  board.draw('S2 votes for S1. With its own vote, S1 has a majority, and leads term 1.')
   board.cut('S1', 'S2')
   board.crash('S2')
-  board.deliverAll()
-  board.draw(
-    'S1 leads term 1, with its own vote and the vote of S2. Before any server learns of this, S1 is cut off, and S2 crashes.',
-  )
+  board.deliver(1)
+  board.draw('S2 crashes, and S1 is cut off before its first entry arrives. S3 knows nothing of term 1.')
   board.restart('S2', { forgetful })
   board.draw(
     forgetful
-      ? 'S2 comes back. It has forgotten its term and its vote.'
+      ? 'S2 comes back. It kept its term and its vote only in memory, so it has forgotten both.'
       : 'S2 comes back, and reads from its disk that it voted for S1 in term 1.',
   )
   board.stand('S3')
-  if (forgetful) return twoLeaders(board)
-  board.deliverAll()
-  board.draw('S3 asked in term 0, and learns that term 1 has begun. It asks again in a newer term.')
+  if (forgetful) {
+    board.deliver(4)
+    board.draw('S3 times out, and S2 votes a second time in term 1. Now this term has two leaders.', {
+      tone: 'bad',
+      cites: 'Raft §5.2',
+    })
+    board.heal()
+    board.deliver(1)
+    board.draw(
+      'The links heal, and S1 hears from another leader of its own term. Their logs could differ unnoticed, so our code stops S1 (ElectionSafety).',
+      { tone: 'bad' },
+    )
+    return board.frames
+  }
+  board.deliver(2)
+  board.draw('S3 times out while it is still in term 0. S2 refuses, and S3 learns that term 1 has begun.')
   board.stand('S3')
-  board.deliverAll()
+  board.deliver(4)
   board.draw(
-    'S3 leads term 2, and S1 still believes that it leads term 1. Each term has one leader, and S1 cannot commit anything.',
-    {
-      tone: 'good',
-      cites: 'Raft §5.1',
-    },
+    'S3 tries again, and wins term 2. S1 still believes that it leads term 1, but it cannot commit anything alone.',
   )
-  return board.frames
-}
-
-function twoLeaders(board: RaftBoard): readonly StageFrame[] {
-  board.deliverAll(() => board.leaders.includes('S3'))
-  board.draw('S2 has voted twice in term 1. So S3 leads this term as well, and the term has two leaders.', {
-    tone: 'bad',
-    cites: 'Raft §5.2',
-  })
   board.heal()
-  board.heartbeat('S1')
-  board.deliverAll()
+  board.deliver(2)
+  board.draw('The links heal. S1 sees the higher term, and becomes a follower. No term had two leaders.', {
+    tone: 'good',
+    cites: 'Raft §5.1',
+  })
   return board.frames
 }
 
@@ -139,25 +207,29 @@ function twoLeaders(board: RaftBoard): readonly StageFrame[] {
 export function lateSnapshot(): readonly StageFrame[] {
   const board = new RaftBoard({ logs: { S1: [1, 1], S2: [1, 1], S3: [1] } })
   board.crash('S3')
-  board.draw('S3 is down. It has one entry.')
-  board.stand('S1')
-  board.deliverAll()
+  board.draw('S3 is down, and has only the first entry.')
+  board.elect('S1')
+  board.deliver(2)
+  board.settle()
+  board.draw('S1 is elected in term 2, and commits three entries without S3.')
   board.compact('S1')
-  board.draw('S1 replaces all committed entries by a snapshot. It no longer has the entries that S3 lacks.', {
+  board.draw('To save space, S1 replaces these entries by a snapshot of the state that they produce.', {
     cites: 'Raft §7',
   })
   board.restart('S3')
-  board.draw('S3 comes back. A client sends S1 another command.')
   board.propose('S1', 'a')
-  const sent = board.deliverAll().filter(({ message }) => message.type === 'snapshot-chunk')
-  board.draw('S3 has taken the snapshot, and then the entry after it.', { tone: 'good' })
-  for (const message of sent) board.again(message)
-  board.deliverAll()
+  const sent = board.deliver(1).filter(({ message }) => message.type === 'snapshot-chunk')
   board.draw(
-    'An old copy of the snapshot has arrived. S3 already had newer entries, so it changed nothing.',
-    {
-      tone: 'good',
-    },
+    'S3 comes back, and a client adds a fourth entry. S1 no longer has entries 2 and 3, so it sends S3 the snapshot.',
+  )
+  board.deliver(2)
+  board.settle()
+  board.draw('S3 confirms the snapshot, and gets the fourth entry in the usual way.')
+  for (const message of sent) board.again(message)
+  board.deliver(2)
+  board.draw(
+    'A delayed copy of the snapshot arrives. S3 is already past it, so it changes nothing, and keeps the fourth entry.',
+    { tone: 'good' },
   )
   return board.frames
 }

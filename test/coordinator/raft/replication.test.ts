@@ -53,7 +53,7 @@ function backUp(leaderTerms: readonly number[], followerTerms: readonly number[]
   return nextAfterConflict(new RaftLog(EMPTY_SNAPSHOT, logOf(...leaderTerms)), outcome)
 }
 
-describe('fast backup by XTerm, XIndex, XLen (Raft §5.3, end)', () => {
+describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen of MIT 6.824', () => {
   test('the leader lacks XTerm: it goes on at XIndex', () => {
     expect(backUp([4, 6, 6, 6], [4, 5, 5, 5])).toBe(2)
   })

@@ -1,13 +1,13 @@
-import type { StageFrame } from '../../learn/page/stage/frame.ts'
-import { check } from '../../sim/checker/check.ts'
-import type { Operation } from '../../sim/checker/operations.ts'
-import type { Verdict } from '../../sim/checker/verdict.ts'
+import { check } from '../../../sim/checker/check.ts'
+import type { Operation } from '../../../sim/checker/operations.ts'
+import type { Verdict } from '../../../sim/checker/verdict.ts'
+import type { StageFrame } from './frame.ts'
 
 /**
  * Converts the clients' calls and answers in an animated scenario into operations for the linearizability
  * checker. The number of the animation frame serves as the time.
  */
-export function operationsOf(frames: readonly StageFrame[]): readonly Operation[] {
+function operationsOf(frames: readonly StageFrame[]): readonly Operation[] {
   return (frames.at(-1)?.operations ?? []).map(({ client, input, output, from, to }, id) => ({
     id,
     process: client,
