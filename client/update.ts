@@ -88,8 +88,10 @@ export class Updates {
     for (let conflicts = 0; ; conflicts++) {
       const why = conflicts === 0 ? 'its function has not returned' : `it lost to ${conflicts} other writes`
       checkSignal(name, deadline.signal)
+      const before = current && Buffer.from(current.value) // the updater may change the bytes in place
       const next = await deadline.wait(Promise.resolve(updater(current)), why)
-      if (next === undefined || next === current) return current
+      const isSame = next === current && (current === null || before?.equals(current.value))
+      if (next === undefined || isSame) return current
       const value = next === null ? null : toValue(next instanceof StoredValue ? next.value : next)
       const options = { ...deadline.rest(why), ...(value !== null && expiry) }
       const outcome = await this.#store.compareAndSet(key, current?.version ?? null, value, options)

@@ -120,6 +120,15 @@ test('an update whose answer is lost is applied once', async () => {
   expect(cluster.writesTo('n1').length).toBeGreaterThan(1)
 })
 
+test('an update stores a value that its function has changed in place', async () => {
+  const { client } = await start()
+  await client.update('k', (current) => {
+    current?.value.set(Buffer.from('7'))
+    return current
+  })
+  expect(`${await client.get('k')}`).toBe('7')
+})
+
 test('an update ends as indefinite if its write does', async () => {
   const { cluster, client } = await start({ exactlyOnce: false })
   const failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the head stepped down' } as const
