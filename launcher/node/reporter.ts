@@ -20,6 +20,8 @@ interface ReporterParts {
   readonly directory: NodeDirectory
   readonly tls: TlsFiles | null
   readonly isLoopback: boolean
+  /** False for a service, whose output is kept in a log. A token is as good as the secret until it expires. */
+  readonly showsToken: boolean
   readonly say: (text: string) => void
 }
 
@@ -98,7 +100,7 @@ function redundancyText(
 }
 
 /** The text of a node's first start. Only the first node has the password, and shows it only here. */
-function nextSteps({ directory, tls, isLoopback }: ReporterParts): string {
+function nextSteps({ directory, tls, isLoopback, showsToken }: ReporterParts): string {
   const { host, ports, number } = directory.state
   const files = tls && {
     ...(tls.ca !== null && { ca: resolve(tls.ca) }),
@@ -121,8 +123,8 @@ function nextSteps({ directory, tls, isLoopback }: ReporterParts): string {
     isLoopback
       ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
       : 'To add a node, run this on another machine:',
-    `  catenary node --data ./data --host <its address> --join ${directory.token()}${tlsOptions}`,
-    `The token expires in an hour. \`catenary node token --data ${quoted(directory.path)}\` prints a new one.`,
+    `  catenary node --data ./data --host <its address> --join ${showsToken ? directory.token() : '<token>'}${tlsOptions}`,
+    `A token expires after an hour. \`catenary node token --data ${quoted(directory.path)}\` prints a new one.`,
     '',
     `Applications connect to this URL; the password is in ${directory.passwordFile}:`,
     `  ${url}`,

@@ -89,7 +89,10 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const stopTokens = keepTokenFile(directory, options)
   const isLoopback = (await kindOfHost(host)) === 'loopback'
   const { status } = server
-  const stopReports = startReporter({ status, client, keeper, directory, tls: options.tls, isLoopback, say })
+  // systemd sets this variable if the output goes to its journal.
+  const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
+  const node = { status, client, keeper, directory, tls: options.tls }
+  const stopReports = startReporter({ isLoopback, showsToken, say, ...node })
   return {
     stop: async () => {
       stopReports()
