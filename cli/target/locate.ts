@@ -1,5 +1,7 @@
 /** Finds the other processes of a cluster by asking one of its data servers. */
 import { parseServers } from '../../client/coordinator/addresses.ts'
+import { kindOfHost } from '../../launcher/node/dial-back.ts'
+import { addressIn } from '../../protocol/address.ts'
 import type { Ticket } from '../../protocol/ticket.ts'
 import { basicAuthorization, memberAuthorization } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
@@ -45,7 +47,7 @@ export async function locateByServer(target: Target): Promise<Located> {
         (known.length > 0 && all.every(({ state }) => state !== 'waiting')),
     },
   )
-  const { status, map, ticket = null } = asked.find(({ state }) => state === 'answered') ?? {}
+  const { address = '', status, map, ticket = null } = asked.find(({ state }) => state === 'answered') ?? {}
   if (!status || !map) {
     const refusal = asked.find(({ state }) => state === 'refused')
     if (refusal !== undefined) throw new RefusedError(target, refusal.error)
@@ -58,7 +60,7 @@ export async function locateByServer(target: Target): Promise<Located> {
     return { ...target, coordinators: known, ticket: saved ?? null, silence: silenceText(target, asked) }
   }
   const servers = addressesIn(map, target.transport === 'tcp').sort()
-  const told = status.coordinators ?? known
+  const told = await usableHere(status.coordinators ?? known, address)
   // A server without coordinators may have just started, and know few other servers.
   if (profile !== null && status.hearsCoordinators) {
     const own = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
@@ -73,6 +75,17 @@ export async function locateByServer(target: Target): Promise<Located> {
     ticket,
     silence: null,
   }
+}
+
+/**
+ * Leaves out the loopback addresses that a server on another machine has named. Here, they would lead to an
+ * unrelated process, which would get our login.
+ */
+async function usableHere(coordinators: readonly string[], server: string): Promise<readonly string[]> {
+  const kindOf = (address: string) => kindOfHost(addressIn(address.replace(/\/.*/, ''))?.host ?? '')
+  if ((await kindOf(server)) !== 'network') return coordinators
+  const kinds = await Promise.all(coordinators.map(kindOf))
+  return coordinators.filter((_, i) => kinds[i] !== 'loopback')
 }
 
 const isAnybodyAt = async (coordinators: readonly string[], { tls }: Target): Promise<boolean> =>
