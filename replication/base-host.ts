@@ -139,6 +139,8 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   onStoreFlushed(applied: Position, memberEpoch: Epoch): void {
+    // A flush that began before the store was set back says nothing about the entries that came afterwards.
+    if (this.store.isBefore(applied)) return
     this.server.log.onStoreFlushed(this.chain, applied.seq, memberEpoch)
   }
 

@@ -94,6 +94,11 @@ export class DeferredStore implements DurableStore {
     return this.#entries.length === 0 && samePosition(this.#store.meta.applied, position)
   }
 
+  /** Whether the store was set back to before this position, as the beginning of a snapshot does. */
+  isBefore(position: Position): boolean {
+    return this.#store.meta.applied.seq < position.seq
+  }
+
   expired(wallMs: Millis, limit: number, from?: Due): Due[] {
     return this.#current().expired(wallMs, limit, from)
   }
