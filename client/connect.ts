@@ -224,7 +224,8 @@ export async function startEngine(options: ConnectOptions, open = dialler(option
     opening.then((late) => late.close()).catch(() => {}) // the caller already gets an error
     throw error
   })
-  const isDev = options.servers.every((server) => DEV_ADDRESSES.includes(server))
+  const isDev =
+    options.user === undefined && options.servers.every((server) => DEV_ADDRESSES.includes(server))
   try {
     const endsIfRefused = isDev && options.connectTimeoutMs === undefined
     const isKnown = await unlessAborted(

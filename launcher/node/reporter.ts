@@ -120,14 +120,17 @@ function nextSteps({ directory, tls, isLoopback, showsToken }: ReporterParts): s
   })
   return [
     '',
+    'This node has founded a new cluster, because it was started without --join.',
     isLoopback
       ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
       : 'To add a node, run this on another machine:',
-    `  catenary node --data ./data --host <its address> --join ${showsToken ? directory.token() : '<token>'}${tlsOptions}`,
+    `  catenary node --data ${isLoopback ? '<its directory>' : './data'} --host <its address> --join ${showsToken ? directory.token() : '<token>'}${tlsOptions}`,
     `A token expires after an hour. \`catenary node token --data ${quoted(directory.path)}\` prints a new one.`,
     '',
     `Applications connect to this URL; the password is in ${directory.passwordFile}:`,
     `  ${url}`,
+    'Later, add the addresses of the other nodes with commas, so that they can start while this one is down.',
+    `Redis clients without cluster mode log in as the same user, at port ${ports['redis-port']} of any node.`,
     '',
     ...forCommands,
   ].join('\n')

@@ -195,7 +195,7 @@ describe('who does not is refused', () => {
   test('no credentials: at once, and both sides say why', async () => {
     const nobody = dial('client-1', undefined)
     await nobody.ear.until('he hears of it', () => nobody.ear.refusals.length === 1)
-    expect(nobody.ear.refusals[0]?.reason).toMatch(/"n1" asks who we are: give a user and his password/)
+    expect(nobody.ear.refusals[0]?.reason).toMatch(/"n1" asks who we are: give a user and a password/)
     await ear.until('the line', () => ear.errors.length === 1)
     expect(reasons()[0]).toMatch(/offers no proof of who it is/)
   })
