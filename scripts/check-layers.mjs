@@ -84,6 +84,7 @@ const PORTABLE = [
   'sim/znode-client',
   'learn/page/board',
   'learn/page/chapters',
+  'learn/page/essay',
   'learn/page/race',
   'learn/page/raft-board',
   'learn/page/stage',

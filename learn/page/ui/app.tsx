@@ -1,5 +1,6 @@
 import { Component, type ComponentChildren, type ErrorInfo } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
+import { Essay } from './essay/essay.tsx'
 import { LookContext } from './figure/card.tsx'
 import { ChainChoice } from './figure/chain-choice.tsx'
 import { Figure } from './figure/figure.tsx'
@@ -44,6 +45,12 @@ export function App({ page }: { readonly page: Page }) {
     document.documentElement.classList.toggle('hall', inHall)
     document.documentElement.style.fontSize = `${TYPE_PX * scale}px`
   }, [inHall, scale])
+  if (route.type === 'essay')
+    return (
+      <Guarded>
+        <Essay />
+      </Guarded>
+    )
   const board = showsBoard(page.state) && !page.runner.loading ? page.runner.board : null
   const view = board?.view ?? null
   const names = view === null ? '' : namesOf([...view.servers, ...view.coordinators, ...view.clients])

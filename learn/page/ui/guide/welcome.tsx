@@ -46,7 +46,7 @@ export function Welcome() {
   return (
     <article>
       <p class="chapter-number">Begin here</p>
-      <h2>A chain, while it runs</h2>
+      <h2>The full board</h2>
       <p class="summary">
         What you see here is the real store: the code that runs on servers, in a simulated network, in this
         page. A write enters at the head and walks to the tail; any replica answers reads.

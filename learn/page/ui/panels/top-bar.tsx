@@ -64,7 +64,9 @@ export const TopBar = memo(({ state, names, mutant }: TopBarProps) => {
         <svg viewBox="0 0 32 20" aria-hidden="true">
           <path d="M2 3Q16 33 30 3" />
         </svg>
-        Catenary
+        <a href="#five-minutes" title="CRAQ in five minutes">
+          Catenary
+        </a>
       </h1>
       {onBoard && <BoardButtons guideOpen={guideOpen} names={names} />}
       <button

@@ -5,6 +5,7 @@ import { DEFAULT_OPTIONS } from '../../board/options.ts'
 import type { Scenario } from '../../chapters/chapter.ts'
 import { addressOf, positionAt } from '../../chapters/position.ts'
 import { decodeTrace, traceFrames } from '../../stage/trace.ts'
+import { ESSAY_ADDRESS } from '../essay/essay.tsx'
 import { chapterOf, openChapter, openPosition, positionOf } from '../guide/open-scenario.ts'
 import { type Page, showsBoard } from './page.ts'
 
@@ -60,14 +61,15 @@ export function exactAddress(page: Page): string {
 
 /**
  * Opens what the URL names: a run, the trace of a graded file, a chapter with a scenario, or the real
- * cluster. An empty address opens the real cluster if the web server has one, and otherwise a new run.
+ * cluster. An empty address opens the real cluster if the web server has one, and otherwise the essay.
  */
 async function openAddress(page: Page, said: string): Promise<void> {
   const isLive = 'live' in document.documentElement.dataset
   const hash = said || (isLive ? 'live' : '')
   const wasLive = page.state.route.type === 'live'
-  page.set({ route: { type: hash === 'live' ? 'live' : 'board' } })
-  if (hash === 'live') return page.runner.pause()
+  const isEssay = (hash === '' && !page.state.embed) || hash === ESSAY_ADDRESS
+  page.set({ route: { type: isEssay ? 'essay' : hash === 'live' ? 'live' : 'board' } })
+  if (page.state.route.type !== 'board') return page.runner.pause()
   if (hash.startsWith('trace=')) return openTrace(page, hash.slice(6))
   const wanted = new URLSearchParams(hash)
   const run = wanted.get('run')

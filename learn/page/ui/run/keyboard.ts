@@ -47,7 +47,7 @@ function press(page: Page, key: string): boolean {
  */
 export function listenToKeys(page: Page): () => void {
   const onKey = (event: KeyboardEvent) => {
-    if (event.ctrlKey || event.metaKey || event.altKey || page.state.route.type === 'live') return
+    if (event.ctrlKey || event.metaKey || event.altKey || page.state.route.type !== 'board') return
     const target = event.target as HTMLElement
     if (event.defaultPrevented || target.closest(TYPED_IN) !== null) return
     if (target.matches('[type=range]') && event.key.startsWith('Arrow')) return

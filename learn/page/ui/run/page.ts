@@ -3,7 +3,7 @@ import { useContext, useLayoutEffect, useState } from 'preact/hooks'
 import type { Scenario } from '../../chapters/chapter.ts'
 import { type Painter, Runner } from './runner.ts'
 
-export type Route = { readonly type: 'board' } | { readonly type: 'live' }
+export type Route = { readonly type: 'essay' | 'board' | 'live' }
 
 export type Theme = 'system' | 'light' | 'dark'
 export type Shade = 'light' | 'dark'

@@ -1,0 +1,92 @@
+/** Reduces the view of a simulated cluster to the few things that a figure of the essay shows. */
+import type { BoardView, LeaseView, MessageView, OperationView, VersionView } from '../board/view.ts'
+
+export interface Picture {
+  readonly servers: readonly ServerPicture[]
+  /** The members of the chain as the coordinator has decided them, head first. */
+  readonly members: readonly string[]
+  readonly messages: readonly MessagePicture[]
+  /** The operations of each client since the story began. */
+  readonly operations: Readonly<Record<string, readonly OperationPicture[]>>
+  /** The processes that have lost a link to a server. */
+  readonly cut: readonly (readonly [string, string])[]
+}
+
+export interface ServerPicture {
+  readonly name: string
+  /** The role that the server believes it has, or `dead`. */
+  readonly role: string
+  /** The versions of the one key, oldest first. */
+  readonly versions: readonly VersionView[]
+  readonly lease: LeaseView | null
+}
+
+export type MessageSort = 'write' | 'ack' | 'query' | 'read'
+
+export interface MessagePicture extends Pick<MessageView, 'id' | 'from' | 'to' | 'sentMs' | 'dueMs'> {
+  readonly sort: MessageSort
+  /** A value, or one sign. */
+  readonly sign: string
+}
+
+export interface OperationPicture extends Pick<OperationView, 'id' | 'state'> {
+  /** The value that is written, or that was read. It is null while a read has no answer. */
+  readonly value: string | null
+}
+
+/**
+ * @param story.end - the last view of the run. It has the answers of the reads, which their replies carry.
+ * @param story.fromMs - earlier operations only prepare the run, and are left out.
+ */
+export function pictureOf(
+  view: BoardView,
+  story: { readonly end: BoardView; readonly fromMs: number },
+): Picture {
+  const operations = view.clients.map(({ name, operations }) => [
+    name,
+    operations
+      .filter(({ calledMs }) => calledMs >= story.fromMs)
+      .map((operation) => ({ id: operation.id, state: operation.state, value: valueIn(operation) })),
+  ])
+  return {
+    servers: view.servers.map(({ name, state, replicas: [replica], lease }) => ({
+      name,
+      role: state === 'up' ? (replica?.role ?? '') : 'dead',
+      versions: replica?.keys[0]?.versions.toReversed() ?? [],
+      lease,
+    })),
+    members: view.configs[0]?.members.map(({ server }) => server) ?? [],
+    messages: view.messages.flatMap((message) => {
+      const shown = message.routine ? null : shownAs(message, story.end)
+      const { id, from, to, sentMs, dueMs } = message
+      return shown === null || dueMs === null ? [] : { id, from, to, sentMs, dueMs, ...shown }
+    }),
+    operations: Object.fromEntries(operations),
+    cut: view.links.filter(({ cut }) => cut).map(({ from, to }) => [from, to]),
+  }
+}
+
+function valueIn({ text, state, answer }: OperationView): string | null {
+  if (text.startsWith('put')) return text.at(-1) ?? null
+  return state === 'ok' ? (answer?.[0] ?? null) : null
+}
+
+/** Returns null for a message that the essay does not introduce. */
+function shownAs(message: MessageView, end: BoardView): Pick<MessagePicture, 'sort' | 'sign'> | null {
+  const { kind, fields, from, to, sentMs } = message
+  const valueAt = (client: string) => {
+    const { operations = [] } = end.clients.find(({ name }) => name === client) ?? {}
+    const operation = operations.findLast(({ calledMs }) => calledMs <= sentMs)
+    return (operation && valueIn(operation)) ?? ''
+  }
+  if (kind === 'append') {
+    const value = fields.map(({ value }) => /^x=(\w)/.exec(value)?.[1]).find(Boolean)
+    return value === undefined ? null : { sort: 'write', sign: value }
+  }
+  if (kind === 'write') return { sort: 'write', sign: valueAt(from) }
+  if (kind === 'ack' || kind === 'write-reply') return { sort: 'ack', sign: '✓' }
+  if (kind === 'version-query') return { sort: 'query', sign: '?' }
+  if (kind === 'version-reply') return { sort: 'query', sign: '!' }
+  if (kind === 'read') return { sort: 'read', sign: '?' }
+  return kind === 'read-reply' ? { sort: 'read', sign: valueAt(to) } : null
+}

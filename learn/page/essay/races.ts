@@ -1,0 +1,64 @@
+/** The races of the essay. test/page-chapters/essay.test.ts checks each verdict against its numbers. */
+import { type Conditions, LOAD_FROM_MS, type ProtocolName } from '../race/conditions.ts'
+import { RACES } from '../race/races.ts'
+
+/** One of the loads that a reader can try in a figure. */
+export interface Load {
+  /** The label of its button. */
+  readonly title: string
+  readonly conditions: Conditions
+  /** The kind of request whose time the figure shows. */
+  readonly shows: 'read' | 'write'
+  readonly verdict: string
+}
+
+/** The essay shows this part of a race. */
+export const SHOWN_MS = { from: LOAD_FROM_MS, until: LOAD_FROM_MS + 700 } as const
+
+function conditionsOf(race: string, changes: Partial<Conditions>): Conditions {
+  const found = RACES.find(({ id }) => id === race)
+  if (found === undefined) throw new RangeError(`there is no race ${race}`)
+  return { ...found.conditions, ...changes }
+}
+
+const reads = (rate: number, protocols: readonly ProtocolName[]) =>
+  conditionsOf('reads', { rate, protocols, readPercent: 100 })
+
+export const BOTTLENECK: readonly Load[] = [
+  {
+    title: '100 reads a second',
+    conditions: reads(100, ['chain']),
+    shows: 'read',
+    verdict: 'The tail keeps up. The head and the middle have nothing to do.',
+  },
+  {
+    title: '500 reads a second',
+    conditions: reads(500, ['chain']),
+    shows: 'read',
+    verdict: 'The tail cannot keep up, so reads wait longer and longer. The other two are still idle.',
+  },
+]
+
+const RIVALS = ['craq', 'raft-lease'] as const
+
+export const AGAINST_A_QUORUM: readonly Load[] = [
+  {
+    title: '500 reads a second',
+    conditions: reads(500, RIVALS),
+    shows: 'read',
+    verdict: 'CRAQ wins when there are more reads than one server can answer, because all three share them.',
+  },
+  {
+    title: 'A few writes',
+    conditions: conditionsOf('healthy', { protocols: RIVALS, rate: 30, readPercent: 0 }),
+    shows: 'write',
+    verdict: 'Raft wins under a light load. Its leader sends a write to both followers at once.',
+  },
+  {
+    title: 'One slow server',
+    conditions: conditionsOf('slow', { protocols: RIVALS, rate: 15, readPercent: 0 }),
+    shows: 'write',
+    verdict:
+      'Raft wins clearly. Its leader and the fast follower are a majority, but the chain waits for everyone.',
+  },
+]

@@ -1,0 +1,211 @@
+/** The first screen, and below it the essay "CRAQ in five minutes". */
+import type { ComponentChildren } from 'preact'
+import { useLayoutEffect } from 'preact/hooks'
+import { AGAINST_A_QUORUM, BOTTLENECK } from '../../essay/races.ts'
+import { CHAIN, CLEAN_AND_DIRTY, DEAD_MEMBER, REMOVED_MEMBER, WRONG_ANSWER } from '../../essay/runs.ts'
+import { ChainFigure, OpeningFigure } from './chain-figure.tsx'
+import { LoadFigure } from './load-figure.tsx'
+import './essay.css'
+
+/** The address of the essay's first section. */
+export const ESSAY_ADDRESS = 'five-minutes'
+
+/** A word in the colour of the thing that it names in the figures. */
+const word = (tone: string) => (props: { readonly children: ComponentChildren }) => (
+  <span class={`word is-${tone}`}>{props.children}</span>
+)
+const [Write, Read, Ack, Query] = [word('write'), word('read'), word('ack'), word('query')]
+const [Clean, Dirty, Lease] = [word('clean'), word('dirty'), word('lease')]
+
+export function Essay() {
+  useLayoutEffect(() => {
+    if (location.hash === `#${ESSAY_ADDRESS}`) document.getElementById(ESSAY_ADDRESS)?.scrollIntoView()
+    return () => scrollTo(0, 0)
+  }, [])
+  return (
+    <div class="essay">
+      <header class="first-screen">
+        <h1>
+          <svg viewBox="0 0 32 20" aria-hidden="true">
+            <path d="M2 3Q16 33 30 3" />
+          </svg>
+          Catenary
+        </h1>
+        <p class="lead">
+          A <Write>write</Write> travels along a chain of servers, and any of them answers a <Read>read</Read>
+          , but one that is not sure <Query>asks the tail</Query> first.
+        </p>
+        <OpeningFigure />
+        <a class="begin" href={`#${ESSAY_ADDRESS}`}>
+          CRAQ in five minutes
+        </a>
+        <Elsewhere />
+      </header>
+      <main>
+        <Chain />
+        <Reads />
+        <Failures />
+        <Quorum />
+        <Questions />
+      </main>
+    </div>
+  )
+}
+
+const Elsewhere = () => (
+  <nav>
+    <a href="#1">The course</a>
+    <a href="#board">The full board</a>
+    <a href="#15/healthy">The race</a>
+  </nav>
+)
+
+const Chain = () => (
+  <>
+    <section id={ESSAY_ADDRESS}>
+      <h2>A chain of copies</h2>
+      <p>
+        A server that holds your data can die. So we keep a copy on each of three servers. This is called{' '}
+        <em>replication</em>, and its problem is that the copies must agree while the data changes.
+      </p>
+      <p>
+        One way is to put the servers in a line. A <Write>write</Write> enters at the first one, the{' '}
+        <em>head</em>, and is passed on to the last one, the <em>tail</em>. Then every server has it, and we
+        call it <em>committed</em>. An <Ack>acknowledgement</Ack> travels back to the writer. Each{' '}
+        <Read>read</Read> goes to the tail, because the tail holds only committed values.
+      </p>
+      <ChainFigure trials={CHAIN} />
+      <p class="aside">
+        Our data is a single letter. Every figure runs the code of a real store, on a simulated network and in
+        slow motion.
+      </p>
+    </section>
+    <section>
+      <h2>The tail does all the work</h2>
+      <p>
+        Most applications <Read>read</Read> far more often than they write. We pay for three servers, but only
+        one of them answers. Here, a server can answer about 300 reads a second.
+      </p>
+      <LoadFigure loads={BOTTLENECK} />
+    </section>
+  </>
+)
+
+const Reads = () => (
+  <>
+    <section>
+      <h2>Clean and dirty</h2>
+      <p>
+        CRAQ, <em>Chain Replication with Apportioned Queries</em>, lets every server answer. A server marks a
+        new value as <Dirty>dirty</Dirty>, and keeps the old one beside it. When the{' '}
+        <Ack>acknowledgement</Ack> passes, the server knows that the new value is committed. It marks that
+        value as <Clean>clean</Clean>, and drops the old one.
+      </p>
+      <p>
+        A server that has only a <Clean>clean</Clean> value answers at once. A server that has a{' '}
+        <Dirty>dirty</Dirty> one first <Query>asks the tail</Query> which of its values is committed, and
+        answers with that one.
+      </p>
+      <ChainFigure trials={CLEAN_AND_DIRTY} introduced={{ dirty: true }} />
+      <p>
+        If writes are rare, values are clean most of the time. So three servers answer three times as many
+        reads.
+      </p>
+    </section>
+    <section>
+      <h2>The wrong answer</h2>
+      <p>
+        The three servers should behave like a single one: after a write is done, or after anybody has read
+        its value, nobody may get the older value again. This promise is called <em>linearizability</em>.
+      </p>
+      <p>
+        Could a server save the question to the tail? It has two values to choose from, the{' '}
+        <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both, and watch what the reader gets.
+      </p>
+      <ChainFigure trials={WRONG_ANSWER} introduced={{ dirty: true }} />
+      <p>
+        In both cases the head holds the same two values. It cannot see whether B is still on its way or
+        already committed. Only the tail knows.
+      </p>
+    </section>
+  </>
+)
+
+const Failures = () => (
+  <>
+    <section>
+      <h2>A server dies</h2>
+      <p>
+        A <Write>write</Write> needs every server, so one dead server stops all writes. A separate service,
+        the <em>coordinator</em>, watches the servers. It removes a silent one, and tells the others about the
+        shorter chain. No committed value is lost, because every server had it.
+      </p>
+      <ChainFigure trials={DEAD_MEMBER} introduced={{ dirty: true, coordinator: true }} />
+    </section>
+    <section>
+      <h2>A server only seems dead</h2>
+      <p>
+        A silent server may be alive behind a broken link. After it is removed, it gets no more writes. So its
+        old value stays <Clean>clean</Clean> for ever, and a reader may still reach it.
+      </p>
+      <p>
+        The cure is a <Lease>lease</Lease>: the permission to answer reads for a short time. A server has to
+        renew it again and again. The coordinator waits until the lease has ended before it removes a server.
+      </p>
+      <ChainFigure trials={REMOVED_MEMBER} introduced={{ dirty: true, coordinator: true, lease: true }} />
+    </section>
+  </>
+)
+
+const Quorum = () => (
+  <section>
+    <h2>Against a quorum</h2>
+    <p>
+      Most replicated stores use a <em>quorum</em> instead, for example with the protocol Raft. One server,
+      the <em>leader</em>, sends each <Write>write</Write> to its <em>followers</em>, and waits only for a
+      majority: two servers of three, itself included. Usually the leader also answers all <Read>reads</Read>.
+      Both protocols get the same requests here. Guess the winner first.
+    </p>
+    <LoadFigure loads={AGAINST_A_QUORUM} />
+    <p>
+      So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
+      share its reads, too, but then its followers have to ask the leader for every read.{' '}
+      <a href="#15/reads">The full race</a> shows that.
+    </p>
+  </section>
+)
+
+const QUESTIONS = [
+  [
+    'The head holds a clean A and a dirty B. The tail has committed B already. What does a read at the head return?',
+    'B. The head asks the tail, which says that B is committed. If B had not reached the tail, the answer would be A.',
+  ],
+  [
+    'Why must a removed server stop answering, although its value is clean?',
+    'It gets no more writes, so its value may be old. Its lease ends before the chain goes on without it.',
+  ],
+  [
+    'When does a quorum beat a chain?',
+    'When one server is slow, for example. A quorum waits for a majority, and a chain waits for every server.',
+  ],
+] as const
+
+const Questions = () => (
+  <section>
+    <h2>Check yourself</h2>
+    {QUESTIONS.map(([question, answer]) => (
+      <details key={question}>
+        <summary>{question}</summary>
+        <p>{answer}</p>
+      </details>
+    ))}
+    <p>
+      The course goes on to power cuts, new servers, and how the coordinator survives its own failures. On the
+      full board, you can drop any message yourself.
+    </p>
+    <Elsewhere />
+    <p class="aside">
+      Chain replication is by van Renesse and Schneider (2004), and CRAQ by Terrace and Freedman (2009).
+    </p>
+  </section>
+)

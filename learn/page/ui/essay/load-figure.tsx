@@ -1,0 +1,160 @@
+/** The figures of the essay that put one or two protocols under load. */
+import { useEffect, useState } from 'preact/hooks'
+import { type Load, SHOWN_MS } from '../../essay/races.ts'
+import { PROTOCOLS } from '../../race/conditions.ts'
+import { Lane } from '../../race/lane.ts'
+import { figuresAt, type LaneRecord } from '../../race/record.ts'
+import { Choices } from './choices.tsx'
+import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.ts'
+
+/** At this speed, a message of 10 ms travels for a seventh of a second. */
+const SPEED = 1 / 14
+/** A server's bar shows how busy it was during this time. */
+const BUSY_WINDOW_MS = 150
+/** The median is computed again after this much virtual time, so that it stays readable. */
+const MEDIAN_EVERY_MS = 25
+const ROLES = { head: ['head', 'middle', 'tail'], leader: ['leader', 'follower', 'follower'] } as const
+
+/** Simulates the part of a race that the essay shows. Returns null until that is done. */
+function useLanes(load: Load | undefined): readonly Lane[] | null {
+  const [found, setFound] = useState<{ load: Load; lanes: Lane[] } | Error | null>(null)
+  useEffect(() => {
+    if (load === undefined) return
+    let isWanted = true
+    const lanes = load.conditions.protocols.map((protocol) => new Lane(protocol, load.conditions))
+    const record = async () => {
+      for (const lane of lanes)
+        for await (const _ of lane.run()) {
+          if (!isWanted || lane.recordedMs >= SHOWN_MS.until) break
+          await breathe()
+        }
+      if (isWanted) setFound({ load, lanes })
+    }
+    record().catch(setFound)
+    return () => {
+      isWanted = false
+    }
+  }, [load])
+  if (found instanceof Error) throw found
+  return found !== null && found.load === load ? found.lanes : null
+}
+
+export function LoadFigure({ loads }: { readonly loads: readonly Load[] }) {
+  const { element, isInSight } = useInSight(0)
+  const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
+    chosen: null,
+    nowMs: SHOWN_MS.from,
+  })
+  const load = chosen === null ? undefined : loads[chosen]
+  const lanes = useLanes(load)
+  const isOver = lanes !== null && nowMs === SHOWN_MS.until
+  useFrames(lanes !== null && isInSight && !isOver, (realMs) =>
+    setShown({ chosen, nowMs: Math.min(SHOWN_MS.until, nowMs + realMs * SPEED) }),
+  )
+  const { conditions, shows } = load ?? loads[0] ?? {}
+  const caption = lanes === null ? 'The servers start…' : 'The requests arrive, in slow motion.'
+  return (
+    <figure ref={element}>
+      <Choices
+        choices={loads}
+        chosen={chosen}
+        onChoose={(chosen) => setShown({ chosen, nowMs: SHOWN_MS[prefersStillness() ? 'until' : 'from'] })}
+      />
+      {conditions?.protocols.map((protocol, i) => (
+        <LaneDrawing
+          key={protocol}
+          title={PROTOCOLS[protocol].title.replace(/,.*/, '')}
+          roles={ROLES[PROTOCOLS[protocol].first === 'head' ? 'head' : 'leader']}
+          slow={conditions.slowness > 1}
+          lane={lanes?.[i] ?? null}
+          shows={shows ?? 'read'}
+          nowMs={nowMs}
+        />
+      ))}
+      <figcaption aria-live="polite">
+        {load === undefined ? 'Press a button above.' : isOver ? load.verdict : caption}
+      </figcaption>
+    </figure>
+  )
+}
+
+interface LaneDrawingProps {
+  readonly title: string
+  readonly roles: readonly string[]
+  /** Whether the second server is slow. */
+  readonly slow: boolean
+  readonly lane: Lane | null
+  readonly shows: Load['shows']
+  readonly nowMs: number
+}
+
+/** Returns the place of a process of the record. The first three are servers, and the others are clients. */
+const pointOf = (index: number) => (index < 3 ? { x: 44 + 136 * index, y: 62 } : { x: 180, y: 132 })
+
+function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProps) {
+  const flying = nowMs < SHOWN_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
+  const median = lane && figuresAt(lane.record, nowMs - (nowMs % MEDIAN_EVERY_MS))[shows].median
+  const result = median === null || nowMs === SHOWN_MS.from ? '' : `a ${shows} takes ${Math.round(median)} ms`
+  const wires =
+    roles[0] === 'head' ? 'M84 62Q112 84 140 62M220 62Q248 84 276 62' : 'M84 62H140M44 36Q180 4 316 36'
+  return (
+    <svg class="drawing is-lane" viewBox="0 0 360 152" role="img" aria-label={`${title}: ${result}`}>
+      <text class="heading" x="4" y="12">
+        {title}
+      </text>
+      <text class="heading is-result" x="356" y="12">
+        {result}
+      </text>
+      <path class="wire" d={wires} />
+      {flying.map(({ from, to, purpose, sentMs, arrivesMs }) => {
+        const [a, b] = [pointOf(from), pointOf(to)]
+        const share = (nowMs - sentMs) / (arrivesMs - sentMs)
+        const lift = from < 3 && to < 3 && Math.abs(from - to) === 2 ? 168 * share * (1 - share) : 0
+        return (
+          <circle
+            key={`${from} ${to} ${sentMs}`}
+            class={`speck is-${purpose}`}
+            cx={a.x + (b.x - a.x) * share}
+            cy={a.y + (b.y - a.y) * share - lift}
+            r={purpose === 'other' ? 2.5 : 4.5}
+          />
+        )
+      })}
+      {roles.map((role, i) => {
+        const busy = lane === null ? 0 : busyShare(lane.record, { replica: i, nowMs })
+        return (
+          <g key={pointOf(i).x} transform={`translate(${pointOf(i).x} 36)`}>
+            <rect class="box" x="-40" width="80" height="56" rx="10" />
+            <text class={`name ${slow && i === 1 ? 'is-dead' : ''}`} y="14">
+              {slow && i === 1 ? 'slow' : role}
+            </text>
+            <rect class="meter" x="-30" y="26" width="60" height="7" rx="3" />
+            <rect
+              class={`busy-bar ${busy > 0.9 ? 'is-full' : ''}`}
+              x="-30"
+              y="26"
+              width={60 * busy}
+              height="7"
+              rx="3"
+            />
+            <text class="note" y="44">
+              {Math.round(busy * 10) * 10} % busy
+            </text>
+          </g>
+        )
+      })}
+      <g transform="translate(180 134)">
+        <rect class="box" x="-40" y="-14" width="80" height="28" rx="14" />
+        <text class="name">{shows === 'read' ? 'readers' : 'writers'}</text>
+      </g>
+    </svg>
+  )
+}
+
+function busyShare({ work }: LaneRecord, at: { readonly replica: number; readonly nowMs: number }): number {
+  let busyMs = 0
+  for (const { replica, fromMs, untilMs } of work)
+    if (replica === at.replica)
+      busyMs += Math.max(0, Math.min(untilMs, at.nowMs) - Math.max(fromMs, at.nowMs - BUSY_WINDOW_MS))
+  return Math.min(1, busyMs / BUSY_WINDOW_MS)
+}
