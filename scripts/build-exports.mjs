@@ -23,17 +23,15 @@ buildTypes()
 
 function buildCode(format, extension) {
   return build({
-    input: entries.map((entry) => join(SOURCES, `${entry}.ts`)),
+    input: Object.fromEntries(entries.map((entry) => [entry, join(SOURCES, `${entry}.ts`)])),
     platform: 'node',
     external: (specifier) => !specifier.startsWith('.') && !isAbsolute(specifier),
     experimental: { attachDebugInfo: 'none' },
     output: {
       format,
       dir: 'dist',
-      // Each module keeps its path, so that a path relative to `import.meta.url` stays right.
-      preserveModules: true,
-      preserveModulesRoot: SOURCES,
       entryFileNames: `[name].${extension}`,
+      chunkFileNames: `shared/[name].${extension}`,
       comments: false,
     },
   })
