@@ -60,6 +60,7 @@ const LONGER = [
     'simulator/seeds-2',
     'simulator/stalled-moves',
     'simulator/znode-client',
+    'page/essay',
     'page/page',
     'page/screens',
     'page-ui/ways-through',

@@ -43,7 +43,13 @@ export function pagesFromDisk() {
     for (const { errors, requests } of visited === null ? pages : [...pages, visited])
       expect({ errors, requests }).toEqual({ errors: [], requests: [] })
   })
-  const openAnew = async ({ hash = '#board', width = 1280, height = 800, dark = false, calm = true }: Shape) => {
+  const openAnew = async ({
+    hash = '#board',
+    width = 1280,
+    height = 800,
+    dark = false,
+    calm = true,
+  }: Shape) => {
     if (browser === null) throw new Error('the browser is not there yet')
     const context = await browser.newContext({
       viewport: { width, height },

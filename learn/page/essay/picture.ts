@@ -8,7 +8,7 @@ export interface Picture {
   readonly messages: readonly MessagePicture[]
   /** The operations of each client since the story began. */
   readonly operations: Readonly<Record<string, readonly OperationPicture[]>>
-  /** The processes that have lost a link to a server. */
+  /** The links that are cut, each as its sender and its receiver. */
   readonly cut: readonly (readonly [string, string])[]
 }
 

@@ -97,15 +97,15 @@ const UNDER_WAY = [
 
 export const CLEAN_AND_DIRTY = [
   trial(
-    'Read at the head, with no write',
+    'Read when clean',
     [read(0, 'n1')],
     [
-      begin('A is clean everywhere.'),
+      begin('A is clean everywhere. The reader asks the head.'),
       stop('The head answers A by itself. The tail has had no work.', READER, returned('get x at n1', 'A')),
     ],
   ),
   trial(
-    'Read at the head, during a write',
+    'Read when dirty',
     [slow('n2', 'n3', 20), WRITE, read(70, 'n1')],
     [
       ...UNDER_WAY,
@@ -139,7 +139,7 @@ const SEEN_AT_TAIL = [
 
 export const WRONG_ANSWER = [
   trial(
-    'Answer with the dirty value',
+    'The dirty value',
     [slow('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
     [
       ...UNDER_WAY,
@@ -154,7 +154,7 @@ export const WRONG_ANSWER = [
     { mutant: 'dirty-reads' },
   ),
   trial(
-    'Answer with the clean value',
+    'The clean value',
     SLOW_ACK,
     [
       ...SEEN_AT_TAIL,

@@ -13,7 +13,7 @@ export interface Introduced {
 
 const CARD = { width: 80, top: 46, bottom: 122 }
 const CLIENT_Y = 196
-const X: Readonly<Record<string, number>> = { n1: 44, n2: 180, n3: 316, [WRITER]: 44, [READER]: 304 }
+const X: Readonly<Record<string, number>> = { n1: 44, n2: 180, n3: 316, [WRITER]: 44, [READER]: 300 }
 const xOf = (name: string) => X[name] ?? 180
 
 interface DrawingProps {
@@ -54,10 +54,10 @@ export function ChainDrawing({ picture, nowMs, introduced, look, label }: Drawin
         <Client x={xOf(WRITER)} width={80} title="writer" operations={operations[WRITER] ?? []} />
       </g>
       <g class={marked(READER)}>
-        <Client x={xOf(READER)} width={104} title="reader" operations={operations[READER] ?? []} />
+        <Client x={xOf(READER)} width={112} title="reader" operations={operations[READER] ?? []} />
       </g>
       {introduced.coordinator && (
-        <g class={marked('coordinator-1')} transform={`translate(168 ${CLIENT_Y})`}>
+        <g class={marked('coordinator-1')} transform={`translate(164 ${CLIENT_Y})`}>
           <rect class="box" x="-46" y="-15" width="92" height="30" rx="15" />
           <text class="name">coordinator</text>
         </g>

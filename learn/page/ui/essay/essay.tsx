@@ -119,7 +119,7 @@ const Reads = () => (
         its value, nobody may get the older value again. This promise is called <em>linearizability</em>.
       </p>
       <p>
-        Could a server save the question to the tail? It has two values to choose from, the{' '}
+        Could a server skip the question to the tail? It has two values to choose from, the{' '}
         <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both, and watch what the reader gets.
       </p>
       <ChainFigure trials={WRONG_ANSWER} introduced={{ dirty: true }} />
