@@ -128,7 +128,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
       [CHAINS]: { write: median(140), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
       [STARS]: { write: { median: within(50, 65) } },
     },
-    'sends it four times, and cannot keep up': {
+    'no time to send each value four times': {
       [CHAINS]: { write: median(140), valuesTo: [1] },
       [STARS]: {
         write: { median: OVERLOADED },
@@ -166,7 +166,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
   'two-sites': {
     '40 ms further away': { [ALL]: { conditions: { distanceMs: 40 } } },
-    'none of the others answers in 23 ms at both sites': {
+    'only it takes 23 ms at both sites': {
       raft: { write: { medianAtA: about(55), medianAtB: about(130) } },
       'chain craq backup': { write: { medianAtA: within(120, 170), medianAtB: within(200, 250) } },
       craq: { read: { medianAtA: about(23), medianAtB: about(23) } },
@@ -184,6 +184,41 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     },
   },
 }
+
+/** The words with which the last stop of each race names its condition, and the settings that they mean. */
+const CONDITIONS: Record<string, readonly [string, Partial<Conditions>]> = {
+  healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
+  slow: ['If a follower is slow', { slow: 'second', slowness: 10 }],
+  reads: ['At 360 requests a second and 1000 bytes', { rate: 360, valueBytes: 1000 }],
+  writes: ['At 80 requests a second and 1000 bytes', { rate: 80, valueBytes: 1000 }],
+  'head-dies': ['If the head or leader crashes', { crash: { position: 'first', atMs: 1000 } }],
+  'tail-dies': ['If a follower crashes', { crash: { position: 'last', atMs: 1000 } }],
+  'two-sites': ['With its leader and a majority at site A', { replicas: 3, distanceMs: 40 }],
+  rivals: ['Under a light load', { rate: 30, slowness: 1 }],
+}
+
+test.each(RACES)('$title: the verdict begins with its condition', ({ id, outcome, conditions }) => {
+  const [words, settings] = CONDITIONS[id] ?? ['a condition', {}]
+  expect(outcome.slice(0, words.length)).toBe(words)
+  expect(conditions).toMatchObject(settings)
+})
+
+test.each([
+  ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [140, 140, 78]],
+  ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [115, 115, 48]],
+  ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 50]],
+] as const)(
+  '%s with %s has the other result that its verdict names',
+  async (id, changes, words, kind, ms) => {
+    const race = RACES.find((each) => each.id === id)
+    expect(race?.outcome).toContain(words)
+    const conditions = withChanges(race?.conditions ?? HEALTHY, changes)
+    const medians: (number | null)[] = []
+    for (const protocol of conditions.protocols.slice(0, ms.length))
+      medians.push(figuresAt((await run(protocol, conditions)).record, RACE_MS)[kind].median)
+    expect(medians).toEqual(ms.map(about))
+  },
+)
 
 test.each(RACES)(
   '$title: each protocol is linearizable, and does what the stops and stills say',
@@ -243,7 +278,7 @@ test('the address holds all changes of the conditions, and nonsense in it change
   for (const { conditions: from } of RACES)
     for (const { conditions: to } of RACES) expect(withChanges(from, changesOf({ from, to }))).toEqual(to)
   const nonsense =
-    'replicas=99&rate=0&rate=1e2&slowness=&slow=x&crash=last@-1&protocols=craq,x&__proto__=1&&='
+    'replicas=99&valueBytes=0&rate=0&rate=1e2&slowness=&slow=x&crash=last@-1&protocols=craq,x&__proto__=1&&='
   expect(withChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
 })
 

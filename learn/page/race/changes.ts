@@ -8,6 +8,7 @@ export const SLIDERS = [
   { name: 'replicas', label: 'Replicas', unit: '', min: 3, max: 7, step: 1 },
   { name: 'readPercent', label: 'Reads', unit: ' %', min: 0, max: 100, step: 5 },
   { name: 'rate', label: 'Requests', unit: '/s', min: 10, max: 400, step: 10 },
+  { name: 'valueBytes', label: 'Values', unit: ' bytes', min: 100, max: 2000, step: 100 },
   { name: 'slowness', label: 'Slowness', unit: '× slower', min: 1, max: 10, step: 1 },
   { name: 'distanceMs', label: 'Sites', unit: ' ms apart', min: 0, max: 100, step: 10 },
 ] as const

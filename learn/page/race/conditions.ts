@@ -36,6 +36,8 @@ export interface Conditions {
   /** Requests per second, from both clients together. */
   readonly rate: number
   readonly readPercent: number
+  /** The size of every value. */
+  readonly valueBytes: number
   /** The slowdown factor for the CPU and the disk of the replica that `slow` names. */
   readonly slowness: number
   readonly slow: ReplicaPosition
@@ -44,13 +46,12 @@ export interface Conditions {
   readonly crash: { readonly position: ReplicaPosition; readonly atMs: number } | null
 }
 
-/** The machines and the values, which are the same in all races. */
+/** The machines, which are the same in all races. */
 export const MACHINES = {
   delayMs: healthy.delay,
   syncMs: healthy.costs.syncUs / 1000,
   messageMs: healthy.costs.messageUs / 1000,
-  valueMs: (healthy.costs.kilobyteUs * healthy.values) / 1e6,
-  valueBytes: healthy.values,
+  kilobyteMs: healthy.costs.kilobyteUs / 1000,
 } as const
 
 export const KEYS = Array.from({ length: healthy.records }, (_, i) => `k${i}`)

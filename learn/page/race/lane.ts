@@ -14,7 +14,6 @@ import {
   type Conditions,
   KEYS,
   lengthMsOf,
-  MACHINES,
   type ProtocolName,
   type Request,
   requestsOf,
@@ -120,7 +119,7 @@ export class Lane implements ShownLane {
 
   readonly #watcher: MachineWatcher = {
     onMessage: ({ from, to, batch, leftUs, arrivesUs }) => {
-      const purposes = purposesIn(batch)
+      const purposes = purposesIn(batch, this.conditions)
       if (this.#startMs === null || purposes.length === 0) return
       this.record.flights.push({
         from: this.#names.indexOf(from),
@@ -135,7 +134,7 @@ export class Lane implements ShownLane {
       if (this.#startMs === null) return
       this.record.work.push({
         replica: this.#names.indexOf(host),
-        purpose: batch === null ? 'write' : chiefOf(purposesIn(batch)),
+        purpose: batch === null ? 'write' : chiefOf(purposesIn(batch, this.conditions)),
         fromMs: fromUs / 1000 - this.#startMs,
         untilMs: untilUs / 1000 - this.#startMs,
       })
@@ -163,7 +162,8 @@ export class Lane implements ShownLane {
     const { history } = this
     const { cluster, clients } = this.#testbed
     const { client, kind, key } = request
-    const value = String(history.operations).padEnd(MACHINES.valueBytes, '.')
+    const { valueBytes } = this.conditions
+    const value = String(history.operations).padEnd(valueBytes, '.')
     const { input, command } = askedOf(kind === 'read' ? { type: 'get', key } : { type: 'put', key, value })
     const id = history.invoke(`request ${history.operations}`, input)
     const waiter: Waiter = {
@@ -183,7 +183,7 @@ export class Lane implements ShownLane {
     const usual = clients[client]?.policy ?? 'spread'
     // During the warm-up, a client that seeks the fastest replica tries all of them.
     const policy = this.#startMs === null && usual === 'nearest' ? 'spread' : usual
-    const common = { destination, policy, timeoutMs: TIMEOUT_MS, bytes: MACHINES.valueBytes }
+    const common = { destination, policy, timeoutMs: TIMEOUT_MS, bytes: valueBytes }
     clients[client]?.submit(
       command.type === 'get'
         ? { ...common, type: 'read', command, consistency: { type: 'strong' } }
@@ -201,13 +201,13 @@ const CLIENT_PURPOSES: Readonly<Record<string, Purpose>> = {
 }
 
 /** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */
-function purposesIn(batch: Batch): Purpose[] {
+function purposesIn(batch: Batch, { valueBytes }: Conditions): Purpose[] {
   if (batch.type !== 'chain') return batch.messages.map(({ type }) => CLIENT_PURPOSES[type] ?? 'other')
   // Probes serve the manager, and are the same in all protocols. So they are not shown.
   const items = batch.items.filter(({ message }) => !isProbe(message))
   return items.map(({ message }) => {
     if (message.type === 'append') return message.entries.length > 0 ? 'write' : 'other'
-    return message.type === 'encoded' && message.payload.length >= MACHINES.valueBytes ? 'write' : 'other'
+    return message.type === 'encoded' && message.payload.length >= valueBytes ? 'write' : 'other'
   })
 }
 

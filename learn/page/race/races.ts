@@ -61,7 +61,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'Under a light load, Raft and primary/backup win: a write takes about 55 ms instead of 80. Reads take 23 ms everywhere.',
+      'With three replicas and a light load, Raft and primary/backup win: a write takes about 55 ms instead of 80. Reads take 23 ms everywhere.',
       'raft-lease',
       'primary-backup',
     ),
@@ -78,7 +78,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'Raft wins: its writes still take about 55 ms, and all others take nearly twice as long as before. A slow leader would make Raft slow, too.',
+      'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take nearly twice as long. A slow leader slows Raft, too.',
       'raft-lease',
     ),
   ]),
@@ -95,7 +95,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'CRAQ wins the reads with 23 ms, because every replica answers. Raft keeps up if its followers answer, but they must ask the leader first.',
+      'At 360 requests a second and 1000 bytes, CRAQ wins the reads with 23 ms, because every replica answers alone. At 300 bytes, all keep up.',
       'craq',
     ),
   ]),
@@ -106,7 +106,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'The chains win, because each replica sends a value only once. A leader or a primary sends it four times, and cannot keep up.',
+      'At 80 requests a second and 1000 bytes, the chains win: a leader has no time to send each value four times. At 60, or at 300 bytes, Raft wins.',
       'chain',
       'craq',
     ),
@@ -124,7 +124,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'All protocols write again after less than half a second. The chains have answered reads all the time, because their tail is alive.',
+      'If the head or leader crashes, all write again after less than half a second. The chains have answered reads all the time, as their tail is alive.',
       'chain',
       'craq',
     ),
@@ -141,7 +141,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'Raft wins, because a majority was alive all the time. The others could not write until the dead replica was removed.',
+      'If a follower crashes, Raft wins, because its leader and a majority are alive. The others could not write until the dead replica was removed.',
       'raft-lease',
     ),
   ]),
@@ -152,7 +152,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'Raft wins the writes, because its majority is at site A. CRAQ wins the reads: none of the others answers in 23 ms at both sites.',
+      'With its leader and a majority at site A, Raft wins the writes. With most keys clean, CRAQ wins the reads: only it takes 23 ms at both sites.',
       'craq',
       'raft-lease',
     ),
@@ -170,7 +170,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'Hermes and the primary read as fast as CRAQ, and write faster. A read of ABD takes twice as long, because it asks a majority.',
+      'Under a light load, Hermes and the primary read as fast as CRAQ, and write faster. A read of ABD takes twice as long, as it asks a majority.',
       'primary-backup-local',
       'hermes',
     ),
