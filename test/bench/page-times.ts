@@ -43,6 +43,8 @@ const open = (page: Page, address: string) =>
 
 async function lecture(browser: Browser): Promise<Page> {
   const page = await openAt(browser, '1')
+  // With reduced motion the keys jump, so the times include no animation.
+  await page.emulateMedia({ reducedMotion: 'reduce' })
   await page.keyboard.press('f')
   await page.evaluate(SHOWN)
   return page

@@ -16,6 +16,13 @@ const HEIGHT = 226
 
 const rem = (pixels: number): string => `${pixels / TYPE_PX}rem`
 
+/** Lets the messages of the picture arrive at once. @returns whether any was still moving. */
+function finishMoves(): boolean {
+  const moves = document.querySelector('.scene')?.getAnimations({ subtree: true }) ?? []
+  for (const move of moves) move.finish()
+  return moves.length > 0
+}
+
 /** Displays a precomputed scenario frame by frame, like slides. */
 export function StageView({ scenario }: { readonly scenario: StageScenario }) {
   const [frames, setFrames] = useState<readonly StageFrame[]>(() => scenario.frames())
@@ -43,13 +50,14 @@ export function StageView({ scenario }: { readonly scenario: StageScenario }) {
         at={at}
         count={frames.length}
         onGo={go}
+        onSkip={finishMoves}
         playing={playing}
         onPlay={() => setPlaying(!playing)}
         tone={frame.tone}
       >
         {frame.caption} {frame.cites !== null && <cite>{frame.cites}</cite>}
       </StopBar>
-      <Scene frame={frame} />
+      <Scene frame={frame} at={at} />
       {frames.every(({ operations }) => operations.length === 0) ? (
         <StageSpaceTime frames={frames} at={at} onGo={go} />
       ) : (
@@ -156,9 +164,9 @@ function History({ frame, until }: { readonly frame: StageFrame; readonly until:
 
 /**
  * Draws one picture of a scenario: a column for each machine, and an arrow between the columns for each
- * message.
+ * message. The arrows of each picture are new elements, so that their animation starts again.
  */
-function Scene({ frame }: { readonly frame: StageFrame }) {
+function Scene({ frame, at }: { readonly frame: StageFrame; readonly at: number }) {
   const { nodes, arrows } = frame
   const positions = useMemo(() => new Map(nodes.map(({ id }, i) => [id, (i + 0.5) / nodes.length])), [nodes])
   const height = arrows.length === 0 ? 24 : Math.max(60, Math.min(HEIGHT, 34 + arrows.length * 24))
@@ -184,8 +192,9 @@ function Scene({ frame }: { readonly frame: StageFrame }) {
           const end = outcome === 'delivered' ? b : (a + b) / 2
           return (
             <line
-              key={`${from} ${to} ${i}`}
+              key={`${at} ${i}`}
               class={outcome}
+              style={{ transformOrigin: `${a}px 0`, '--order': i / arrows.length }}
               x1={a}
               x2={end}
               y1={y}
@@ -201,9 +210,14 @@ function Scene({ frame }: { readonly frame: StageFrame }) {
           const top = 20 + ((height - 34) * (i + 0.5)) / arrows.length
           return (
             <li
-              key={`${from} ${to} ${i}`}
+              key={`${at} ${i}`}
               class={outcome}
-              style={{ left: `${middle * 100}%`, top: rem(top - 9) }}
+              style={{
+                left: `${middle * 100}%`,
+                top: rem(top - 9),
+                '--from': `${(positions.get(from) ?? 0) * 100}%`,
+                '--order': i / arrows.length,
+              }}
               title={fields.join('\n')}
             >
               <span class="sr">

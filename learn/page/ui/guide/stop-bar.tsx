@@ -12,6 +12,10 @@ interface StopBarProps {
   readonly at?: number
   readonly count?: number
   readonly onGo?: (to: number) => void
+  /** Plays to the next stop. Without it, Next jumps there. */
+  readonly onAdvance?: () => void
+  /** Ends a transition that is still running at the displayed stop. @returns whether there was one. */
+  readonly onSkip?: () => boolean
   readonly playing?: boolean
   /** Plays or pauses. Without it, there is no such button. */
   readonly onPlay?: () => void
@@ -30,22 +34,27 @@ const NUMBERED_MAX = 8
  */
 const PREPARE_AFTER_MS = 150
 
+const CALM = matchMedia('(prefers-reduced-motion: reduce)')
+
 const nameOf = ({ chapter, slide }: GuidePosition): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : titleOf(slide)
 
 /**
  * Displays the current sentence, and the buttons that step through a slide and on to the next one. The arrow
- * keys, Space and a presentation remote work like the buttons.
+ * keys, Space and a presentation remote work like the buttons. Next plays to the next stop. It jumps there
+ * if the run is playing already, or if the reader prefers reduced motion.
  */
 export function StopBar(props: StopBarProps) {
-  const { at = 0, count = 1, onGo, playing, onPlay, tone = 'plain', children } = props
+  const { at = 0, count = 1, onGo, onAdvance, onSkip, playing, onPlay, tone = 'plain', children } = props
   const page = usePage()
   const [before, after] = [slideBeside(page, -1), slideBeside(page, 1)]
   const isLast = at >= count - 1
   const move = (by: -1 | 1) => {
     const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
     const slide = by > 0 ? after : before
-    if (to >= 0 && to < count) onGo?.(to)
+    if (by > 0 && onSkip?.()) return
+    if (by > 0 && to < count && onAdvance !== undefined && !playing && !CALM.matches) onAdvance()
+    else if (to >= 0 && to < count) onGo?.(to)
     else if (slide !== null) void openPosition(page, slide)
   }
   usePrepared(at >= (count - 1) / 2 && !playing ? after?.slide : undefined)
@@ -163,6 +172,7 @@ export function BoardStops() {
       count={told.stops.length}
       tone={isWrong ? 'bad' : 'plain'}
       onGo={onGo}
+      onAdvance={() => runner.play()}
       playing={playing}
       onPlay={onPlay}
     >

@@ -1,9 +1,9 @@
 import { Dialog } from '../parts/dialog.tsx'
 
 const KEYS: readonly (readonly [string, string])[] = [
-  ['→, Page Down', 'the next stop; after the last one, the next slide'],
+  ['→, Page Down', 'play to the next stop (press again to jump there); after the last one, the next slide'],
   ['←, Page Up', 'the stop before'],
-  ['Space', 'play to the next stop, or pause'],
+  ['Space', 'play to the next stop, or pause; after Tab, use the selected control'],
   ['.', 'step: the next event that matters'],
   ['[ and ]', 'slower and faster'],
   ['r, d, e', 'run to the next reconfiguration, dirty read, election'],

@@ -6,6 +6,17 @@ interface TabsProps<Name extends string> {
   readonly onChoose: (name: Name) => void
 }
 
+/** Chooses the neighbouring tab with an arrow key. */
+function onKey(event: KeyboardEvent): void {
+  const tab = event.currentTarget as Element
+  const neighbour = { ArrowLeft: tab.previousElementSibling, ArrowRight: tab.nextElementSibling }[event.key]
+  if (neighbour === undefined) return
+  event.preventDefault()
+  if (!(neighbour instanceof HTMLElement)) return
+  neighbour.focus()
+  neighbour.click()
+}
+
 export function Tabs<Name extends string>({ label, tabs, chosen, onChoose }: TabsProps<Name>) {
   return (
     <div class="tabs" role="tablist" aria-label={label}>
@@ -16,6 +27,7 @@ export function Tabs<Name extends string>({ label, tabs, chosen, onChoose }: Tab
           role="tab"
           aria-selected={name === chosen}
           onClick={() => onChoose(name)}
+          onKeyDown={onKey}
         >
           {tabs[name]}
         </button>

@@ -24,6 +24,13 @@ const STILLS = import.meta.glob<string>('../../race/stills/*', {
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
 /**
+ * The real time that Next may take: for the slow opening if the load follows it, for the load, and in all.
+ * The last limit applies if the simulation cannot keep up.
+ */
+const ADVANCE_MS_MAX = { opening: 1200, load: 4800, all: 6200 }
+/** Play has no time limit, so it keeps the speed that the visitor has chosen. */
+const UNHURRIED = { openingSpeed: OPENING_SPEED, loadSpeed: 0, endMs: Infinity }
+/**
  * How long the simulation may run, in real time, before it lets the browser draw. `playing` applies during
  * playback, and `waiting` at other times.
  */
@@ -57,6 +64,8 @@ export class RacePlayer implements Clock {
   #next: readonly Lane[] = []
   #changes: string | null = null
   #frame = 0
+  /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
+  #pace = UNHURRIED
   #numbersDueMs = 0
   readonly #page: Page
   readonly #scenario: RaceScenario
@@ -141,6 +150,26 @@ export class RacePlayer implements Clock {
   toggle(): void {
     if (this.playing) return this.goTo(this.#wantedMs)
     if (this.stop === this.stops.length - 1) this.#wantedMs = this.stops[0]?.atMs ?? 0
+    this.#play(UNHURRIED)
+  }
+
+  /** Plays to the next stop, fast enough to be there in about six seconds. */
+  advance(): void {
+    const loadMs = this.#nextStopMs - Math.max(this.#wantedMs, LOAD_FROM_MS)
+    const openingMs = loadMs > 0 ? LOAD_FROM_MS - this.#wantedMs : 0
+    this.#play({
+      openingSpeed: Math.max(OPENING_SPEED, openingMs / ADVANCE_MS_MAX.opening),
+      loadSpeed: loadMs / ADVANCE_MS_MAX.load,
+      endMs: performance.now() + ADVANCE_MS_MAX.all,
+    })
+  }
+
+  get #nextStopMs(): number {
+    return this.stops.find(({ atMs }) => atMs > this.#wantedMs)?.atMs ?? this.#wantedMs
+  }
+
+  #play(pace: typeof UNHURRIED): void {
+    this.#pace = pace
     this.playing = true
     this.#awaitFrame(performance.now())
     this.#tell()
@@ -203,9 +232,11 @@ export class RacePlayer implements Clock {
   #awaitFrame(lastMs: number): void {
     this.#frame = requestAnimationFrame((realMs) => {
       this.#awaitFrame(realMs)
+      const { openingSpeed, loadSpeed, endMs } = this.#pace
+      const stopMs = this.#nextStopMs
+      if (realMs >= endMs) return this.goTo(stopMs)
       if (this.isBehind) return
-      const speed = this.#wantedMs < LOAD_FROM_MS ? OPENING_SPEED : this.speed
-      const stopMs = this.stops.find(({ atMs }) => atMs > this.#wantedMs)?.atMs ?? this.#wantedMs
+      const speed = this.#wantedMs < LOAD_FROM_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
       this.#wantedMs += Math.max(0, Math.min(FRAME_MAX_MS, realMs - lastMs)) * speed
       if (this.#wantedMs >= stopMs) this.goTo(stopMs)
       else if (realMs >= this.#numbersDueMs) this.#tell()

@@ -32,6 +32,7 @@ export function RaceView({ scenario }: { readonly scenario: RaceScenario }) {
         count={stops.length}
         playing={player.playing}
         onGo={(to) => player.goTo(stops[to]?.atMs ?? 0)}
+        onAdvance={() => player.advance()}
         onPlay={() => player.toggle()}
       >
         <span class={isAtStop ? '' : 'passed'}>{stops[stop]?.text} </span>
@@ -91,12 +92,12 @@ function Rules() {
       Every protocol gets the same requests at the same moments, and every read is linearizable. The servers
       and the clients run the store’s real code on simulated machines. A message travels for{' '}
       {MACHINES.delayMs} ms, and a disk sync takes {MACHINES.syncMs} ms. A replica works for{' '}
-      {MACHINES.messageMs} ms on each message that it sends or receives, and for {MACHINES.valueMs} ms on each
-      value in it. Reads are blue. Writes, and all values between replicas, are orange. Acknowledgements,
-      heartbeats and queries between replicas are grey. The two ovals are the clients A and B, each with its
-      latest answer. Half of the requests took at most the median, and 99 % took at most p99. A request
-      without an answer counts once it has waited longer than any answer took. Green marks the best time, and
-      those close to it.
+      {MACHINES.messageMs} ms on each message that it sends or receives, and for {MACHINES.kilobyteMs} ms on
+      each 1000 bytes of values in it. So these values cost as much as very large ones do on real machines.
+      Reads are blue. Writes, and all values between replicas, are orange. Acknowledgements, heartbeats and
+      queries between replicas are grey. The two ovals are the clients A and B, each with its latest answer.
+      Half of the requests took at most the median, and 99 % took at most p99. A request without an answer
+      counts once it has waited longer than any answer took. Green marks the best time, and those close to it.
     </p>
   )
 }

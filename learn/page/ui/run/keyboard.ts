@@ -9,6 +9,7 @@ function faster(page: Page, by: number): void {
   if (next !== undefined) page.runner.setSpeed(next[0])
 }
 
+const BUTTON = 'button, [role=button]'
 const TYPED_IN = 'input:not([type=range], [type=checkbox]), textarea, dialog'
 /** Presentation remotes send Page Up and Page Down. */
 const MOVES: Readonly<Record<string, -1 | 1>> = { ArrowLeft: -1, PageUp: -1, ArrowRight: 1, PageDown: 1 }
@@ -41,18 +42,42 @@ function press(page: Page, key: string): boolean {
   return true
 }
 
+/** True if the control needs this key itself. A presentation remote works wherever the focus is. */
+function needs(control: Element, key: string): boolean {
+  if (control.matches('select')) return !key.startsWith('Page')
+  if (control.matches('[type=range]')) return key.startsWith('Arrow')
+  return key === ' ' && control.matches(`${BUTTON}, [type=checkbox], summary`)
+}
+
 /**
- * Handles keyboard shortcuts for the whole page, except in text fields and dialogs. So Space always plays or
- * pauses, and Enter presses the focused button. A slider keeps its arrow keys.
+ * Handles keyboard shortcuts for the whole page, except in text fields and dialogs. The focused control keeps
+ * the keys that operate it. A button that has the focus only because it was clicked is the exception: there,
+ * Space plays or pauses, and does not click it again.
  */
 export function listenToKeys(page: Page): () => void {
+  let clicked: Element | null = null
+  const onPointer = ({ target }: Event) => {
+    clicked = (target as Element).closest(BUTTON)
+  }
+  const onFocus = ({ target }: Event) => {
+    if (target !== clicked) clicked = null
+  }
   const onKey = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey || page.state.route.type !== 'board') return
     const target = event.target as HTMLElement
     if (event.defaultPrevented || target.closest(TYPED_IN) !== null) return
-    if (target.matches('[type=range]') && event.key.startsWith('Arrow')) return
-    if (press(page, event.key)) event.preventDefault()
+    if (target === clicked || !needs(target, event.key)) {
+      if (press(page, event.key)) event.preventDefault()
+    } else if (target.matches('svg [role=button]')) {
+      // The browser does not press a button that is a part of a drawing.
+      event.preventDefault()
+      target.dispatchEvent(new MouseEvent('click', { bubbles: true }))
+    }
   }
-  document.addEventListener('keydown', onKey)
-  return () => document.removeEventListener('keydown', onKey)
+  const listening = new AbortController()
+  const { signal } = listening
+  document.addEventListener('keydown', onKey, { signal })
+  document.addEventListener('pointerdown', onPointer, { signal })
+  document.addEventListener('focusin', onFocus, { signal })
+  return () => listening.abort()
 }
