@@ -24,7 +24,7 @@ describe('the histories of the MIT lecture on Raft', () => {
     const { conclusion, reason, smallest } = examine('lecture-2-cycle')
     expect(conclusion).toBe('not-linearizable')
     expect(reason).toBe(
-      'read (process C1, 12 to 18) found 1, although read (process C1, 2 to 10) had found the newer 2 before',
+      'read (process R1, 12 to 18) found 1, although read (process R1, 2 to 10) had found the newer 2 before',
     )
     expect(smallest).toHaveLength(4)
   })

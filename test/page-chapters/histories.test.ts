@@ -68,6 +68,6 @@ test.each([
   ['to', -99, 4, 7],
   ['to', 99, 4, 24],
 ] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (grip, by, from, to) => {
-  const bar: Bar = { client: 'C1', kind: 'read', value: 1, from: 4, to: 10 }
+  const bar: Bar = { client: 'R1', kind: 'read', value: 1, from: 4, to: 10 }
   expect(dragged(bar, grip, by)).toEqual({ ...bar, from, to })
 })

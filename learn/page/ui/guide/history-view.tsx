@@ -41,9 +41,10 @@ export function HistoryView({ scenario }: { readonly scenario: HistoryScenario }
     if (!isAsked) ask()
   }
   const add = (kind: Bar['kind']) => {
+    const letter = kind === 'read' ? 'R' : 'W'
     let number = 1
-    while (bars.some(({ client }) => client === `C${number}`)) number++
-    change([...bars, { client: `C${number}`, kind, value: 1, from: 17, to: 23 }])
+    while (bars.some(({ client }) => client === `${letter}${number}`)) number++
+    change([...bars, { client: `${letter}${number}`, kind, value: 1, from: 17, to: 23 }])
   }
   return (
     <section class="bars" aria-label="a history">
