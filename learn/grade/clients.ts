@@ -21,8 +21,9 @@ export class Clients {
   /** Starts a request from the first client that is not waiting for an answer. */
   ask(at: string, key: string, isPut: boolean): Request {
     let number = 1
-    while (this.requests.some((request) => request.client === `c${number}` && isWaiting(request))) number++
-    const client = `c${number}`
+    while (this.requests.some((request) => request.client === `client-${number}` && isWaiting(request)))
+      number++
+    const client = `client-${number}`
     const id = this.requests.length + 1
     const request: Request = {
       id,

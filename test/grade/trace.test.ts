@@ -6,7 +6,7 @@ const trace = {
   title: 'lab 3, failures',
   failure: 'an acknowledged write is at every member: put #1 was acknowledged, and n2 does not hold it',
   steps: [
-    'c2 asks n1: put y=v1 (#1)',
+    'client-2 asks n1: put y=v1 (#1)',
     'n1 -> n2: {"kind":"append"}',
     'n3 learns of epoch 2: n1 n2',
     'n2 crashes; what it had sent is lost',
@@ -45,16 +45,16 @@ describe('the trace of a graded run', () => {
   test('is drawn: who spoke to whom, who is down, and the failure at the end', () => {
     const frames = traceFrames(trace)
     expect(frames.map(({ arrows: [arrow] }) => arrow && `${arrow.from} ${arrow.to}`)).toEqual([
-      'c2 n1',
+      'client-2 n1',
       'n1 n2',
       undefined,
       undefined,
-      'n1 c2',
+      'n1 client-2',
       undefined,
     ])
     expect(frames.at(-1)).toMatchObject({ tone: 'bad', caption: trace.failure })
     expect(frames.at(-1)?.nodes.map(({ id, state }) => `${id} ${state}`)).toEqual([
-      'c2 up',
+      'client-2 up',
       'n1 up',
       'n2 down',
       'n3 up',

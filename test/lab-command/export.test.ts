@@ -23,7 +23,7 @@ test('the exported site has a page without scripts for each chapter, and all its
       if (address) expect(positionAt(address)).toBeTypeOf('object')
     }
   }
-  expect(read('07-old-clean-value.html')).toMatch(/n3 has committed 2.*x = 2 \(dirty\).*"looked-at"><b>n3/)
+  expect(read('07-old-clean-value.html')).toMatch(/n3 has committed B.*x = B \(dirty\).*"looked-at"><b>n3/)
   expect(read('01-one-server.html')).toContain('<li>The power fails.')
   expect(read('../index.html').includes('<a href="guide/index.html">')).toBe(true)
 })

@@ -89,8 +89,8 @@ describe('what the chapters say that will be seen', () => {
 
   test('4: nobody decides, and the write stays open', async () => {
     const { said, epochs } = await run(scenarioOf(4, 'nobody-decides'))
-    expect(said('put x=1')[0]).toMatch(/^version/)
-    expect(said('put x=2')).toEqual(['open'])
+    expect(said('put x=A')[0]).toMatch(/^version/)
+    expect(said('put x=B')).toEqual(['open'])
     expect(epochs).toEqual([])
   })
 
@@ -105,11 +105,11 @@ describe('what the chapters say that will be seen', () => {
       const { board, said, tookMs, epochs } = await run(scenario)
       expect(epochs).toHaveLength(2)
       expect(epochs[1]).toContain(`epoch 3: ${members}`)
-      expect(said('put x=2')[0]).toMatch(/^version/)
+      expect(said('put x=B')[0]).toMatch(/^version/)
       const decided = board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
-      expect(1000 + BEGIN_MS + (tookMs('put x=2')[0] ?? 0)).toBeGreaterThan(decided)
-      expect(said('get x')[0]).toMatch(/^2 /)
-      if (which === 'tail') expect(said('get x at n3')[0]).toMatch(/^2 /)
+      expect(1000 + BEGIN_MS + (tookMs('put x=B')[0] ?? 0)).toBeGreaterThan(decided)
+      expect(said('get x')[0]).toMatch(/^B /)
+      if (which === 'tail') expect(said('get x at n3')[0]).toMatch(/^B /)
       const crashes = scenario.actions.findIndex(({ action }) => action.type === 'crash')
       const untilMs = (scenario.actions[crashes]?.atMs ?? 0) - 0.01
       const { view } = await play({ ...scenario, actions: scenario.actions.slice(0, crashes), untilMs })
@@ -121,40 +121,40 @@ describe('what the chapters say that will be seen', () => {
     },
   )
 
-  test('5: 2 at the head, uncommitted, and then 1 at the tail; with the rule the head refuses', async () => {
+  test('5: B at the head, uncommitted, and then A at the tail; with the rule the head refuses', async () => {
     const wrong = await run(scenarioOf(5, 'newest'))
-    expect(wrong.said('get x at n1')[0]).toMatch(/^2 .*uncommitted/)
-    expect(wrong.said('get x at n3')[0]).toMatch(/^1 /)
+    expect(wrong.said('get x at n1')[0]).toMatch(/^B .*uncommitted/)
+    expect(wrong.said('get x at n3')[0]).toMatch(/^A /)
     const right = await run(scenarioOf(5, 'tail'))
     expect(right.said('get x at n1')).toEqual(['failed'])
-    expect(right.said('get x at n3')[0]).toMatch(/^1 /)
+    expect(right.said('get x at n3')[0]).toMatch(/^A /)
   })
 
   test('6: the middle refuses in chain replication; with CRAQ only the dirty read asks', async () => {
     const chain = await run(scenarioOf(6, 'refused'))
     expect(chain.said('get y at n2')).toEqual(['failed'])
     const craq = await run(scenarioOf(6, 'craq'))
-    expect(craq.said('get y at n2')[0]).toMatch(/^1 /)
-    expect(craq.said('get x at n2')[0]).toMatch(/^[12] /)
+    expect(craq.said('get y at n2')[0]).toMatch(/^A /)
+    expect(craq.said('get x at n2')[0]).toMatch(/^[AB] /)
     const [clean = 0] = craq.tookMs('get y at n2')
     const [dirty = 0] = craq.tookMs('get x at n2')
     expect(dirty).toBeGreaterThan(2 * clean)
     expect(craq.board.history.marks.filter(({ kind }) => kind === 'dirty-read')).toHaveLength(1)
   })
 
-  test('7: 2 at the tail, and then 1 at the head; asked, both are 2', async () => {
+  test('7: B at the tail, and then A at the head; asked, both are B', async () => {
     const wrong = await run(scenarioOf(7, 'old-clean'))
-    expect(wrong.said('get x at n3')[0]).toMatch(/^2 /)
-    expect(wrong.said('get x at n1')[0]).toMatch(/^1 /)
+    expect(wrong.said('get x at n3')[0]).toMatch(/^B /)
+    expect(wrong.said('get x at n1')[0]).toMatch(/^A /)
     expect(wrong.board.verdict.culprits.length).toBeGreaterThanOrEqual(2)
     const right = await run(scenarioOf(7, 'ask'))
-    expect(right.said('get x at n3')[0]).toMatch(/^2 /)
-    expect(right.said('get x at n1')[0]).toMatch(/^2 /)
+    expect(right.said('get x at n3')[0]).toMatch(/^B /)
+    expect(right.said('get x at n1')[0]).toMatch(/^B /)
   })
 
   test('8: a broken link puts out somebody who is alive, and the write goes through', async () => {
     const { said, view, epochs } = await run(scenarioOf(8, 'broken-link'))
-    expect(said('put x=2')[0]).toMatch(/^version/)
+    expect(said('put x=B')[0]).toMatch(/^version/)
     expect(view.servers.every(({ state }) => state === 'up')).toBe(true)
     expect(epochs.at(-1)).toMatch(/: n\d > n\d$/)
   })
@@ -166,14 +166,14 @@ describe('what the chapters say that will be seen', () => {
     expect(seen.replica('n2', before)).toMatchObject({ epoch: 3, role: 'head' })
     expect(seen.replica('n1')).toMatchObject({ epoch: 3, role: 'removed' })
     expect(seen.replica('n1').last).toBeGreaterThan(seen.replica('n1').commit)
-    expect(seen.said('put x=2')[0]).toMatch(/^version/)
-    expect(seen.tookMs('put x=2')[0]).toBeLessThan(3000)
+    expect(seen.said('put x=B')[0]).toMatch(/^version/)
+    expect(seen.tookMs('put x=B')[0]).toBeLessThan(3000)
   })
 
-  test('9: 1 after 2 was acknowledged; with a lease no answer, and the lease ends before the epoch begins', async () => {
+  test('9: A after B was acknowledged; with a lease no answer, and the lease ends before the epoch begins', async () => {
     const wrong = await run(scenarioOf(9, 'no-lease'))
-    expect(wrong.said('put x=2')[0]).toMatch(/^version/)
-    expect(wrong.said('get x at n2')[0]).toMatch(/^1 /)
+    expect(wrong.said('put x=B')[0]).toMatch(/^version/)
+    expect(wrong.said('get x at n2')[0]).toMatch(/^A /)
     expect(wrong.replica('n2')).toMatchObject({ epoch: 1 })
     const right = await run(scenarioOf(9, 'lease'))
     expect(right.said('get x at n2')).toEqual(['failed'])
@@ -183,28 +183,28 @@ describe('what the chapters say that will be seen', () => {
     expect(ends).toBeLessThan(begins)
   })
 
-  test('10: 2 after 3 was acknowledged; with the handoff a refusal, and then 3', async () => {
+  test('10: B after C was acknowledged; with the handoff a refusal, and then C', async () => {
     const wrong = await run(scenarioOf(10, 'no-handoff'))
-    expect(wrong.said('put x=3')[0]).toMatch(/^version/)
-    expect(wrong.said('get x at n3')[0]).toMatch(/^2 /)
+    expect(wrong.said('put x=C')[0]).toMatch(/^version/)
+    expect(wrong.said('get x at n3')[0]).toMatch(/^B /)
     const right = await run(scenarioOf(10, 'handoff'))
     const [first, second] = right.said('get x at n3')
     expect(first).toBe('failed')
-    expect(second).toMatch(/^3 /)
+    expect(second).toMatch(/^C /)
     const steps = right.epochs.slice(-3).map((text) => text.replace(/^.*?: /, ''))
     expect(steps).toEqual(['n1 > n2, n3 joins', 'n1 > n2 > n3 (not yet serving)', 'n1 > n2 > n3'])
   })
 
   test('11: acknowledged in memory and gone; on disks nothing that was acknowledged is lost', async () => {
     const memory = await run(scenarioOf(11, 'memory'))
-    expect(memory.said('put x=2')[0]).toMatch(/^version/)
-    expect(memory.said('get x')[0]).toMatch(/^1 /)
+    expect(memory.said('put x=B')[0]).toMatch(/^version/)
+    expect(memory.said('get x')[0]).toMatch(/^A /)
     const early = await run(scenarioOf(11, 'before-disk'))
-    expect(early.said('put x=1')[0]).toMatch(/^version/)
+    expect(early.said('put x=A')[0]).toMatch(/^version/)
     const disk = await run(scenarioOf(11, 'after-disk'))
-    expect(disk.said('put x=1')[0]).toMatch(/^version/)
-    expect(disk.said('put x=2')).toEqual(['unknown'])
-    expect(disk.said('get x')[0]).toMatch(/^[12] /)
+    expect(disk.said('put x=A')[0]).toMatch(/^version/)
+    expect(disk.said('put x=B')).toEqual(['unknown'])
+    expect(disk.said('get x')[0]).toMatch(/^[AB] /)
   })
 
   test('15: a slow member slows every write; more members, more hops', async () => {

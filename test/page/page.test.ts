@@ -62,7 +62,7 @@ const OVERLAPS = `(() => {
 describe('controls', () => {
   test('each can be clicked, and has a name', async () => {
     const page = await open({ calm: false })
-    await page.getByRole('button', { name: 'Write x = 1' }).click()
+    await page.getByRole('button', { name: 'Write x = A' }).click()
     await page.getByRole('button', { name: 'pause' }).click()
     for (const name of ['n2: faults', 'coordinator-1: faults', 'faults of everybody']) {
       await press(page, name)
@@ -209,7 +209,7 @@ describe('a share link', () => {
   })
 
   test('of a graded file shows the run that failed', async () => {
-    const steps = ['c1 asks n1: put x=v1 (#1)', '  n1 answers #1']
+    const steps = ['client-1 asks n1: put x=v1 (#1)', '  n1 answers #1']
     const trace = encodeTrace({ title: 'lab 1', failure: 'too early', steps })
     const page = await goTo(`#trace=${trace}`)
     const next = page.getByRole('button', { name: 'Next ›' })

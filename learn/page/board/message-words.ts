@@ -66,7 +66,7 @@ export class MessageTeller {
       const [first, last] = [message.entries[0]?.seq, message.entries.at(-1)?.seq]
       if (first !== undefined)
         return { kind: type, label: `append ${first === last ? first : `${first}..${last}`}`, routine: false }
-      return { kind: type, label: `append, durable ${message.upstreamDurable}`, routine: !news }
+      return { kind: type, label: `append, on disk ${message.upstreamDurable}`, routine: !news }
     }
     if (type === 'ack') {
       const news = this.#isNews(`${subject} ack`, `${message.commit} ${message.received}`)

@@ -7,9 +7,9 @@ export const ONE_SERVER: Chapter = {
   title: 'One server',
   summary: 'One copy of the data is simple and correct, until its machine fails.',
   question: {
-    text: 'A client writes x = 1, and the server answers ok. Then the power fails, and comes back. The client reads x. What does it find, if the server kept x in memory only?',
+    text: 'A client writes x = A, and the server answers ok. Then the power fails, and comes back. The client reads x. What does it find, if the server kept x in memory only?',
     choices: [
-      'x = 1, because the write was acknowledged',
+      'x = A, because the write was acknowledged',
       'an error, because the server knows that it has lost data',
       'nothing, as if x had never been written',
     ],
@@ -32,7 +32,7 @@ export const ONE_SERVER: Chapter = {
       id: 'disk',
       title: 'On a disk',
       watch: ['How long does the read wait?'],
-      outcome: 'The read returns 1, but only when the server is back.',
+      outcome: 'The read returns A, but only when the server is back.',
       frames: () => oneServer({ durable: true }),
       expect: 'linearizable',
     },

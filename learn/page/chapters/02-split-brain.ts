@@ -8,11 +8,11 @@ export const SPLIT_BRAIN: Chapter = {
   summary:
     'Two copies are easy to keep while both servers live. The difficulty is to agree on which server has failed.',
   question: {
-    text: 'The link between primary A and backup B breaks. Each of them decides that the other one is dead, and continues alone. Ann writes x = 2 at A, which answers ok. After that, Bob reads x at B. What does he get?',
-    choices: ['1', '2', 'no answer: B knows that it may be wrong'],
+    text: 'The link between primary n1 and backup n2 breaks. Each of them decides that the other one is dead, and continues alone. Ann writes x = B at n1, which answers ok. After that, Bob reads x at n2. What does he get?',
+    choices: ['A', 'B', 'no answer: n2 knows that it may be wrong'],
     answer: 0,
     because:
-      'B made itself primary and never received 2. A server cannot tell a dead server from an unreachable one.',
+      'n2 made itself primary and never received B. A server cannot tell a dead server from an unreachable one.',
   },
   scenarios: [
     {
@@ -20,7 +20,7 @@ export const SPLIT_BRAIN: Chapter = {
       id: 'each-decides',
       title: 'Each decides alone',
       watch: ['How many primaries are there after the link has broken?'],
-      outcome: 'Bob gets 1, after Ann was told that 2 is written.',
+      outcome: 'Bob gets A, after Ann was told that B is written.',
       frames: splitBrain,
       expect: 'not-linearizable',
     },
@@ -29,7 +29,7 @@ export const SPLIT_BRAIN: Chapter = {
       id: 'third-party',
       title: 'A third party decides',
       watch: ['Which client waits, and for what?', 'The number of the configuration.'],
-      outcome: 'Ann waits until B has been removed. Bob is sent to A, and gets 2.',
+      outcome: 'Ann waits until n2 has been removed. Bob is sent to n1, and gets B.',
       frames: managerDecides,
       expect: 'linearizable',
     },

@@ -11,10 +11,10 @@ export const CHAIN_REPLICATION: Chapter = {
   summary:
     'The servers stand in a line. A write enters at one end, and is safe when it has reached the other end.',
   question: {
-    text: 'Two clients write x = 1 and x = 2 to both copies at the same time. After both got the answer ok, Ann reads x at A and then at B. Bob reads x at B and then at A. What can they see?',
+    text: 'Two clients write x = A and x = B to both copies at the same time. After both got the answer ok, Ann reads x at n1 and then at n2. Bob reads x at n2 and then at n1. What can they see?',
     choices: [
       'both always see the same value, because both writes have reached both copies',
-      'Ann sees 2 and then 1, Bob sees 1 and then 2',
+      'Ann sees B and then A, Bob sees A and then B',
       'different values, but only for a moment',
     ],
     answer: 1,
@@ -27,7 +27,7 @@ export const CHAIN_REPLICATION: Chapter = {
       id: 'every-copy',
       title: 'Clients write to every copy',
       watch: ['In which order does each copy receive the two writes?'],
-      outcome: 'One copy ends with 1 and the other one with 2.',
+      outcome: 'One copy ends with A and the other one with B.',
       frames: twoOrders,
       expect: 'not-linearizable',
     },
@@ -42,8 +42,8 @@ export const CHAIN_REPLICATION: Chapter = {
       outcome: 'Both writes are answered, and both readers get the same value.',
       options: { replication: 'chain' },
       actions: [
-        put(0, 'client-1', 'x', '1'),
-        put(0, 'client-2', 'x', '2'),
+        put(0, 'client-1', 'x', 'A'),
+        put(0, 'client-2', 'x', 'B'),
         get(1000, 'client-1', 'x'),
         get(1000, 'client-2', 'x'),
       ],
@@ -59,8 +59,8 @@ export const CHAIN_REPLICATION: Chapter = {
         stop(
           'Two clients write x at the same time, and both send their write to the head.',
           'client-1 client-2',
-          op('put x=1', 'open'),
-          op('put x=2', 'open'),
+          op('put x=A', 'open'),
+          op('put x=B', 'open'),
         ),
         stop(
           'The head has numbered the two writes in the order of their arrival. Every server will use this order.',
@@ -77,7 +77,7 @@ export const CHAIN_REPLICATION: Chapter = {
         stop(
           'The acknowledgements have travelled back, and the head has answered both clients.',
           'n1 client-1 client-2',
-          all(op('put x=1', 'ok'), op('put x=2', 'ok')),
+          all(op('put x=A', 'ok'), op('put x=B', 'ok')),
           is('n1 n2 n3', { commit: 2 }),
         ),
         stop(

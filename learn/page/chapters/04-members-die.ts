@@ -6,9 +6,9 @@ import { chainIs, has, is, isDown, isLinearizable, linkIs, op, returned, stop, t
 import { board } from './scene.ts'
 
 const START = stop(
-  'x is 1 at all three servers. Client 1 is about to write x = 2.',
+  'x is A at all three servers. Client 1 is about to write x = B.',
   'n1 n2 n3',
-  has('n1 n2 n3', '1 clean'),
+  has('n1 n2 n3', 'A clean'),
 )
 
 const dies = (
@@ -23,15 +23,15 @@ const dies = (
     title,
     watch: [
       'Which servers have the write when the server dies?',
-      'The epoch changes.',
+      'Which servers form the chain afterwards?',
       'When is the write answered?',
     ],
     outcome,
     options: { exactlyOnce: true },
     actions: [
-      put(0, 'client-1', 'x', '1'),
+      put(0, 'client-1', 'x', 'A'),
       ...fault.filter(({ atMs }) => atMs < BEGIN_MS + 1000),
-      put(1000, 'client-1', 'x', '2'),
+      put(1000, 'client-1', 'x', 'B'),
       ...fault.filter(({ atMs }) => atMs >= BEGIN_MS + 1000),
       get(6000, 'client-2', 'x'),
     ],
@@ -42,13 +42,13 @@ const dies = (
       stop(
         'The shorter chain has committed the write, and client 1 has its answer.',
         'client-1',
-        op('put x=2', 'ok'),
+        op('put x=B', 'ok'),
       ),
       stop(
-        'Client 2 reads x and gets 2. The failure has cost a few seconds, but no data.',
+        'Client 2 reads x and gets B. The failure has cost a few seconds, but no data.',
         'client-2',
-        returned('get x', '2'),
-        took('put x=2', [2000, 6000]),
+        returned('get x', 'B'),
+        took('put x=B', [2000, 6000]),
         isLinearizable,
       ),
     ],
@@ -74,7 +74,7 @@ export const MEMBERS_DIE: Chapter = {
   summary:
     'In each of three cases, the remaining servers form a shorter chain that has every acknowledged write.',
   question: {
-    text: 'The middle server of a chain of three dies while a write is on its way. The coordinators are dead as well. What happens to the write?',
+    text: 'The middle server of a chain of three dies while a write is on its way. The manager of chapter 2 is dead as well. What happens to the write?',
     choices: [
       'the head answers it, because it has the write itself',
       'the head connects to the tail, and the write completes',
@@ -88,20 +88,20 @@ export const MEMBERS_DIE: Chapter = {
     board({
       id: 'nobody-decides',
       title: 'Nobody decides',
-      watch: ['The epoch does not change.', 'The write gets no answer.'],
-      outcome: 'The write is never answered, and the epoch does not change.',
+      watch: ['n2 stays a member.', 'The write gets no answer.'],
+      outcome: 'The write is never answered, and n2 stays a member.',
       options: { exactlyOnce: true },
       actions: [
-        put(0, 'client-1', 'x', '1'),
+        put(0, 'client-1', 'x', 'A'),
         ...COORDINATORS.map((coordinator) => crash(900, coordinator)),
         crash(950, 'n2'),
-        put(1000, 'client-1', 'x', '2'),
+        put(1000, 'client-1', 'x', 'B'),
       ],
       untilMs: BEGIN_MS + 9000,
       stops: [
         START,
         stop(
-          'The middle server dies. The coordinators, which would remove it from the chain (chapter 8), are dead too.',
+          'The middle server dies. The manager, which would remove it from the chain, is dead too.',
           'n2',
           isDown('n2'),
           isDown(COORDINATORS.join(' ')),
@@ -109,21 +109,21 @@ export const MEMBERS_DIE: Chapter = {
         stop(
           'Client 1 sends its write to the head.',
           'client-1 client-1>n1',
-          op('put x=2', 'open'),
-          has('n1', '1 clean'),
+          op('put x=B', 'open'),
+          has('n1', 'A clean'),
         ),
         stop(
           'The head has the write, but cannot pass it on. It may not skip n2 by its own decision.',
           'n1',
-          has('n1', '2 dirty, 1 clean'),
-          has('n3', '1 clean'),
+          has('n1', 'B dirty, A clean'),
+          has('n3', 'A clean'),
         ),
         stop(
           'Seven seconds later, n2 is still a member, and the write still waits. No answer was wrong, but the chain is stuck.',
           'client-1 n2',
           ({ atMs }) => atMs >= BEGIN_MS + 8000,
           is('n1 n3', { epoch: 1 }),
-          op('put x=2', 'open'),
+          op('put x=B', 'open'),
           isLinearizable,
         ),
       ],
@@ -132,23 +132,23 @@ export const MEMBERS_DIE: Chapter = {
       'head',
       'The head dies',
       HEAD,
-      'n2 becomes the head. The client tries again, the write happens once, and the reader gets 2.',
+      'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
       [
         stop(
           'The write has reached the head, and no other server has it yet.',
           'n1 n1>n2',
-          has('n1', '2 dirty, 1 clean'),
-          has('n2 n3', '1 clean'),
+          has('n1', 'B dirty, A clean'),
+          has('n2 n3', 'A clean'),
         ),
         stop(
           'The head dies, and the write is lost with it. Client 1 has no answer, so no promise is broken.',
           'n1 client-1',
           isDown('n1'),
-          has('n2 n3', '1 clean'),
-          op('put x=2', 'open'),
+          has('n2 n3', 'A clean'),
+          op('put x=B', 'open'),
         ),
         stop(
-          'After a wait for its lease (chapter 9), n1 is removed from the chain, and n2 becomes the head.',
+          'After a wait that chapter 9 explains, n1 is removed from the chain, and n2 becomes the head.',
           'n2',
           is('n2', { role: 'head' }),
           chainIs('n2 n3'),
@@ -156,8 +156,8 @@ export const MEMBERS_DIE: Chapter = {
         stop(
           'Client 1 has sent its write again, this time to the new head.',
           'client-1 n2',
-          has('n2', '2 dirty, 1 clean'),
-          op('put x=2', 'open'),
+          has('n2', 'B dirty, A clean'),
+          op('put x=B', 'open'),
         ),
       ],
     ),
@@ -165,23 +165,23 @@ export const MEMBERS_DIE: Chapter = {
       'middle',
       'The middle dies',
       MIDDLE,
-      'n1 sends n3 what it lacks, the write is answered, and the reader gets 2.',
+      'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
       [
         stop(
           'The write has reached n1 and n2, but not the tail.',
           'n2 n2>n3',
-          has('n1 n2', '2 dirty, 1 clean'),
-          has('n3', '1 clean'),
+          has('n1 n2', 'B dirty, A clean'),
+          has('n3', 'A clean'),
         ),
         stop(
           'The middle server dies. The head still keeps the write, because it has no acknowledgement for it.',
           'n1 n2',
           isDown('n2'),
-          has('n1', '2 dirty, 1 clean'),
-          has('n3', '1 clean'),
+          has('n1', 'B dirty, A clean'),
+          has('n3', 'A clean'),
         ),
         stop(
-          'After a wait for its lease (chapter 9), n2 is removed from the chain. n1 and n3 are neighbours now.',
+          'After a wait that chapter 9 explains, n2 is removed from the chain. n1 and n3 are neighbours now.',
           'n1 n3',
           is('n1 n3', { epoch: 3 }),
           chainIs('n1 n3'),
@@ -189,8 +189,8 @@ export const MEMBERS_DIE: Chapter = {
         stop(
           'n1 has sent n3 the write that it lacked.',
           'n3',
-          has('n3', '2 dirty, 1 clean'),
-          op('put x=2', 'open'),
+          has('n3', 'B dirty, A clean'),
+          op('put x=B', 'open'),
         ),
       ],
     ),
@@ -198,31 +198,31 @@ export const MEMBERS_DIE: Chapter = {
       'tail',
       'The tail dies',
       TAIL,
-      'n3 had committed the write and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets 2 again.',
+      'n3 had committed the write and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
       [
         stop(
-          'The tail has committed 2. Its acknowledgement is slow, so the other servers do not know this.',
+          'The tail has committed B. Its acknowledgement is slow, so the other servers do not know this.',
           'n3 n3>n2',
-          has('n3', '2 clean'),
-          has('n1 n2', '2 dirty, 1 clean'),
+          has('n3', 'B clean'),
+          has('n1 n2', 'B dirty, A clean'),
           linkIs('n3>n2', 'slow'),
         ),
         stop(
-          'Client 2 has read 2 at the tail. From now on, this value must not be lost.',
+          'Client 2 has read B at the tail. From now on, this value must not be lost.',
           'client-2 n3',
-          returned('get x at n3', '2'),
+          returned('get x at n3', 'B'),
         ),
         stop(
           'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',
           'n1 n2',
           isDown('n3'),
-          has('n1 n2', '2 dirty, 1 clean'),
+          has('n1 n2', 'B dirty, A clean'),
         ),
         stop(
-          'n3 is removed, and n2 becomes the tail. It commits every write that it has, so 2 is safe.',
+          'n3 is removed, and n2 becomes the tail. It commits every write that it has, so B is safe.',
           'n2',
           is('n2', { role: 'tail' }),
-          has('n2', '2 clean'),
+          has('n2', 'B clean'),
           chainIs('n1 n2'),
         ),
       ],

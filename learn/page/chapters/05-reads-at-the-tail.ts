@@ -4,18 +4,18 @@ import { contradict, has, isLinearizable, linkIs, op, returned, stop } from './f
 import { board } from './scene.ts'
 
 const story = [
-  put(0, 'client-1', 'x', '1'),
+  put(0, 'client-1', 'x', 'A'),
   slowLink(900, 'n1', 'n2', 50),
-  put(1000, 'client-1', 'x', '2'),
+  put(1000, 'client-1', 'x', 'B'),
   get(1200, 'client-2', 'x', 'n1'),
   get(1400, 'client-2', 'x', 'n3'),
 ]
 
 const SLOW_WRITE = stop(
-  'Client 1 writes x = 2. The head has it, but the link to n2 is slow, so the write is not committed.',
+  'Client 1 writes x = B. The head has it, but the link to n2 is slow, so the write is not committed.',
   'n1 n1>n2',
-  has('n1', '2 dirty, 1 clean'),
-  has('n2 n3', '1 clean'),
+  has('n1', 'B dirty, A clean'),
+  has('n2 n3', 'A clean'),
   linkIs('n1>n2', 'slow'),
 )
 
@@ -25,45 +25,45 @@ export const READS_AT_THE_TAIL: Chapter = {
   title: 'Why reads only at the tail',
   summary: 'The other servers have values that may disappear again.',
   question: {
-    text: 'x is 1. A write x = 2 has reached the head, and takes long to reach the other servers. Every server answers with the newest value that it has. A client reads x at the head, and after that at the tail. What does it get?',
-    choices: ['2, and then 2', '1, and then 1', '2, and then 1'],
+    text: 'x is A. A write x = B has reached the head, and takes long to reach the other servers. Every server answers with the newest value that it has. A client reads x at the head, and after that at the tail. What does it get?',
+    choices: ['B, and then B', 'A, and then A', 'B, and then A'],
     answer: 2,
     because:
-      'The head has 2, and the tail does not have it yet. The later read returns the older value. A single server could never give these answers.',
+      'The head has B, and the tail does not have it yet. The later read returns the older value. A single server could never give these answers.',
   },
   scenarios: [
     board({
       id: 'newest',
       title: 'Read anywhere, newest value',
       watch: ['The dirty version at the head.', 'The two reads, and the verdict of the checker.'],
-      outcome: 'The first read returns 2, and the later one returns 1. This is not linearizable.',
+      outcome: 'The first read returns B, and the later one returns A. This is not linearizable.',
       options: { mutant: 'dirty-reads' },
       actions: story,
       untilMs: BEGIN_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
         stop(
-          'x is 1 everywhere. In this run, every server answers a read with the newest value that it has.',
+          'x is A everywhere. In this run, every server answers a read with the newest value that it has.',
           'n1 n2 n3',
-          has('n1 n2 n3', '1 clean'),
+          has('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
         stop(
-          'Client 2 has read x at the head, and got the uncommitted 2.',
+          'Client 2 has read x at the head, and got the uncommitted B.',
           'client-2 n1',
-          returned('get x at n1', '2'),
-          has('n3', '1 clean'),
+          returned('get x at n1', 'B'),
+          has('n3', 'A clean'),
         ),
         stop(
           'Now client 2 asks the tail, which has not received the write yet.',
           'client-2 n3',
           op('get x at n3', 'open'),
-          has('n3', '1 clean'),
+          has('n3', 'A clean'),
         ),
         stop(
-          'The tail answers 1. Client 2 has read 2 and then 1, which a single server would never allow.',
+          'The tail answers A. Client 2 has read B and then A, which a single server would never allow.',
           'client-2',
-          returned('get x at n3', '1'),
+          returned('get x at n3', 'A'),
           contradict('get x at n1', 'get x at n3'),
         ),
       ],
@@ -71,41 +71,41 @@ export const READS_AT_THE_TAIL: Chapter = {
     board({
       id: 'tail',
       title: 'Read at the tail',
-      watch: ['The head refuses the read.', 'The tail answers 1 while the write is on its way.'],
-      outcome: 'The head refuses. The tail answers 1, which is correct as long as the write is open.',
+      watch: ['The head refuses the read.', 'The tail answers A while the write is on its way.'],
+      outcome: 'The head refuses. The tail answers A, which is correct as long as the write is open.',
       options: { replication: 'chain' },
       actions: story,
       untilMs: BEGIN_MS + 4000,
       stops: [
         stop(
-          'x is 1 everywhere. In this run, only the tail answers reads.',
+          'x is A everywhere. In this run, only the tail answers reads.',
           'n3',
-          has('n1 n2 n3', '1 clean'),
+          has('n1 n2 n3', 'A clean'),
         ),
         SLOW_WRITE,
         stop(
-          'Client 2 has asked the head, and the head has refused. No client has seen the uncommitted 2.',
+          'Client 2 has asked the head, and the head has refused. No client has seen the uncommitted B.',
           'client-2 n1',
           op('get x at n1', 'failed'),
         ),
         stop(
-          'The tail answers 1. This is correct, because the write is still open.',
+          'The tail answers A. This is correct, because the write is still open.',
           'client-2 n3',
-          returned('get x at n3', '1'),
-          op('put x=2', 'open'),
+          returned('get x at n3', 'A'),
+          op('put x=B', 'open'),
           isLinearizable,
         ),
         stop(
-          'The tail commits 2. At this one moment, x changes for all readers.',
+          'The tail commits B. At this one moment, x changes for all readers.',
           'n3',
-          has('n3', '2 clean'),
-          op('put x=2', 'open'),
+          has('n3', 'B clean'),
+          op('put x=B', 'open'),
         ),
         stop(
-          'Client 1 has its answer. No reader saw 2 too early, and none will see 1 again.',
+          'Client 1 has its answer. No reader saw B too early, and none will see A again.',
           'client-1',
-          op('put x=2', 'ok'),
-          has('n1 n2 n3', '2 clean'),
+          op('put x=B', 'ok'),
+          has('n1 n2 n3', 'B clean'),
           isLinearizable,
         ),
       ],

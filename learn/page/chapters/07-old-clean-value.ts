@@ -4,9 +4,9 @@ import { contradict, has, is, isLinearizable, linkIs, op, returned, stop, travel
 import { board } from './scene.ts'
 
 const story = [
-  put(0, 'client-1', 'x', '1'),
+  put(0, 'client-1', 'x', 'A'),
   slowLink(900, 'n2', 'n1', 50),
-  put(1000, 'client-1', 'x', '2'),
+  put(1000, 'client-1', 'x', 'B'),
   get(1300, 'client-2', 'x', 'n3'),
   get(1500, 'client-2', 'x', 'n1'),
 ]
@@ -14,23 +14,23 @@ const story = [
 /** The first pauses (stops) and their sentences, which two scenarios of this chapter share. */
 const BEGINNING = [
   stop(
-    'Client 1 writes x = 2. The head now has two versions: 2 is dirty, and 1 is clean.',
+    'Client 1 writes x = B. The head now has two versions: B is dirty, and A is clean.',
     'n1',
-    has('n1', '2 dirty, 1 clean'),
-    op('put x=2', 'open'),
+    has('n1', 'B dirty, A clean'),
+    op('put x=B', 'open'),
   ),
   stop(
-    'n3 has committed 2. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
+    'n3 has committed B. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
     'n3 n2>n1',
     travels('n2>n1', 'ack 2'),
-    has('n3', '2 clean'),
-    has('n1', '2 dirty, 1 clean'),
+    has('n3', 'B clean'),
+    has('n1', 'B dirty, A clean'),
     linkIs('n2>n1', 'slow'),
   ),
   stop(
-    'Client 2 has read x at the tail, and got 2.',
+    'Client 2 has read x at the tail, and got B.',
     'client-2 n3',
-    returned('get x at n3', '2'),
+    returned('get x at n3', 'B'),
     isLinearizable,
   ),
 ]
@@ -42,41 +42,41 @@ export const OLD_CLEAN_VALUE: Chapter = {
   summary:
     'The clean version of a dirty key may be out of date, because the tail may have committed a newer one.',
   question: {
-    text: 'The tail has committed x = 2, and its acknowledgement takes long to reach the head. Suppose that servers answer with the newest value that they know to be committed, without any version query to the tail. A client reads x at the tail, and after that at the head, where 1 is clean and 2 is dirty. What does it get?',
-    choices: ['1, and then 1', '1, and then 2', '2, and then 2', '2, and then 1'],
+    text: 'The tail has committed x = B, and its acknowledgement takes long to reach the head. Suppose that servers answer with the newest value that they know to be committed, without any version query to the tail. A client reads x at the tail, and after that at the head, where A is clean and B is dirty. What does it get?',
+    choices: ['A, and then A', 'A, and then B', 'B, and then B', 'B, and then A'],
     answer: 3,
     because:
-      'The head does not know that 2 is committed. Version 1 is committed, too, but it is old, and a client has already seen the newer one.',
+      'The head does not know that B is committed. The value A is committed, too, but it is old, and a client has already seen the newer one.',
   },
   scenarios: [
     board({
       id: 'old-clean',
       title: 'Answer the old clean value',
-      watch: ['At the head, 1 is clean and 2 is dirty.', 'The order of the two reads.'],
-      outcome: 'The first read returns 2, and the later one returns 1. This is not linearizable.',
+      watch: ['At the head, A is clean and B is dirty.', 'The order of the two reads.'],
+      outcome: 'The first read returns B, and the later one returns A. This is not linearizable.',
       options: { mutant: 'old-clean-value' },
       actions: story,
       untilMs: BEGIN_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
         stop(
-          'x is 1 everywhere. In this run, a server never asks the tail: it answers with its newest clean value.',
+          'x is A everywhere. In this run, a server never asks the tail: it answers with its newest clean value.',
           'n1 n2 n3',
-          has('n1 n2 n3', '1 clean'),
+          has('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
         stop(
-          'Now client 2 asks the head, where the newest clean value is still 1.',
+          'Now client 2 asks the head, where the newest clean value is still A.',
           'client-2 n1',
           op('get x at n1', 'open'),
-          has('n1', '2 dirty, 1 clean'),
+          has('n1', 'B dirty, A clean'),
         ),
         stop(
-          'The head answers 1. Both values were committed, but client 2 has read the old one after the new one.',
+          'The head answers A. Both values were committed, but client 2 has read the old one after the new one.',
           'client-2 n1',
-          returned('get x at n1', '1'),
+          returned('get x at n1', 'A'),
           contradict('get x at n3', 'get x at n1'),
-          has('n1', '2 dirty, 1 clean'),
+          has('n1', 'B dirty, A clean'),
         ),
       ],
     }),
@@ -84,14 +84,14 @@ export const OLD_CLEAN_VALUE: Chapter = {
       id: 'ask',
       title: 'Ask the tail',
       watch: ['The version query from the head, and its reply.'],
-      outcome: 'Both reads return 2.',
+      outcome: 'Both reads return B.',
       actions: story,
       untilMs: BEGIN_MS + 4000,
       stops: [
         stop(
           'The same story begins again. This time, a server with a dirty version asks the tail before it answers.',
           'n1 n2 n3',
-          has('n1 n2 n3', '1 clean'),
+          has('n1 n2 n3', 'A clean'),
         ),
         ...BEGINNING,
         stop(
@@ -99,17 +99,17 @@ export const OLD_CLEAN_VALUE: Chapter = {
           'n1 n1>n3',
           travels('n1>n3', 'version-query'),
           is('n1', { waitingReads: 1 }),
-          has('n1', '2 dirty, 1 clean'),
+          has('n1', 'B dirty, A clean'),
         ),
         stop(
-          'The tail replies that version 2 is committed.',
+          'The tail replies that version 2, which has the value B, is committed.',
           'n3 n3>n1',
           travels('n3>n1', 'version-reply 2'),
         ),
         stop(
-          'The head answers 2. The two reads agree, at the price of one version query to the tail.',
+          'The head answers B. The two reads agree, at the price of one version query to the tail.',
           'client-2 n1',
-          returned('get x at n1', '2'),
+          returned('get x at n1', 'B'),
           isLinearizable,
         ),
       ],

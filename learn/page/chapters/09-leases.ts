@@ -19,9 +19,9 @@ import { board } from './scene.ts'
 
 /** n2 is cut off from all processes except client-2. */
 const story = [
-  put(0, 'client-1', 'x', '1'),
+  put(0, 'client-1', 'x', 'A'),
   ...['n1', 'n3', 'client-1', ...COORDINATORS].map((other) => cut(1000, 'n2', other)),
-  put(6000, 'client-1', 'x', '2'),
+  put(6000, 'client-1', 'x', 'B'),
   get(7000, 'client-2', 'x', 'n2'),
 ]
 
@@ -34,11 +34,11 @@ const CUT_OFF = stop(
   not(linkIs('client-2>n2', 'cut')),
 )
 const WRITTEN = stop(
-  'Client 1 has written x = 2 through n1 and n3. At n2, the old value 1 still looks clean.',
+  'Client 1 has written x = B through n1 and n3. At n2, the old value A still looks clean.',
   'client-1 n2',
-  op('put x=2', 'ok'),
-  has('n1 n3', '2 clean'),
-  has('n2', '1 clean'),
+  op('put x=B', 'ok'),
+  has('n1 n3', 'B clean'),
+  has('n2', 'A clean'),
 )
 
 export const LEASES: Chapter = {
@@ -48,27 +48,27 @@ export const LEASES: Chapter = {
   summary:
     'A server that was removed may not know it. It has to stop answering by itself, before the chain continues without it.',
   question: {
-    text: 'Only client 2 can still reach n2, which has been removed from the chain and does not know it. Client 1 writes x = 2, and the answer is ok. Then client 2 reads x at n2. Without leases, what does it get?',
-    choices: ['2', '1', 'a refusal, because n2 is no longer a member'],
+    text: 'Only client 2 can still reach n2, which has been removed from the chain and does not know it. Client 1 writes x = B, and the answer is ok. Then client 2 reads x at n2. Without leases, what does it get?',
+    choices: ['B', 'A', 'a refusal, because n2 is no longer a member'],
     answer: 1,
     because:
-      'x = 1 is clean at n2, and n2 cannot know that there is a newer version. The epoch does not help, because the read needs no other server.',
+      'x = A is clean at n2, and n2 cannot know that there is a newer version. The epoch does not help, because the read needs no other server.',
   },
   scenarios: [
     board({
       id: 'no-lease',
       title: 'No lease',
       watch: ['The new epoch, which n2 does not know.', 'The read at n2.'],
-      outcome: 'n2 answers 1, although 2 was acknowledged before. This is not linearizable.',
+      outcome: 'n2 answers A, although B was acknowledged before. This is not linearizable.',
       options: { mutant: 'no-lease-check' },
       actions: story,
       untilMs: BEGIN_MS + 18_000,
       expect: { verdict: 'not-linearizable', violations: ['ReadUnderLease'] },
       stops: [
         stop(
-          'x is 1 everywhere. In this run, a server answers the read of a clean key without checking its lease.',
+          'x is A everywhere. In this run, a server answers the read of a clean key without checking its lease.',
           'n1 n2 n3',
-          has('n1 n2 n3', '1 clean'),
+          has('n1 n2 n3', 'A clean'),
         ),
         CUT_OFF,
         stop(
@@ -83,13 +83,13 @@ export const LEASES: Chapter = {
           'n2 n2>client-2',
           breaks('ReadUnderLease'),
           op('get x at n2', 'open'),
-          has('n2', '1 clean'),
+          has('n2', 'A clean'),
         ),
         stop(
-          'Client 2 gets 1, although the write of 2 had ended before its read began.',
+          'Client 2 gets A, although the write of B had ended before its read began.',
           'client-1 client-2',
-          returned('get x at n2', '1'),
-          contradict('put x=2', 'get x at n2'),
+          returned('get x at n2', 'A'),
+          contradict('put x=B', 'get x at n2'),
         ),
       ],
     }),
@@ -97,7 +97,7 @@ export const LEASES: Chapter = {
       id: 'lease',
       title: 'With leases',
       watch: ['The ring around n2 shows its lease, which ends before the new epoch begins.'],
-      outcome: 'n2 does not answer. The read ends without an answer, and no client sees 1 again.',
+      outcome: 'n2 does not answer. The read ends without an answer, and no client sees A again.',
       actions: story,
       untilMs: BEGIN_MS + 18_000,
       stops: [

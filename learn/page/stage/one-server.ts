@@ -18,10 +18,10 @@ export function oneServer({ durable }: { readonly durable: boolean }): readonly 
   const server: OneServer = { durable, x: null, disk: null }
   const story = new Story([plainNode('client', 'client'), plainNode('server', 'server', notesOf(server))])
   story.draw('There is one server and one client. The data has no other copy.')
-  const put = story.call('client', 'put x = 1', { f: 'put', key: 'x', value: '1' })
-  story.draw('The client writes.', { arrows: [arrow('client', 'server', 'put x = 1')] })
-  server.x = '1'
-  if (durable) server.disk = '1'
+  const put = story.call('client', 'put x = A', { f: 'put', key: 'x', value: 'A' })
+  story.draw('The client writes.', { arrows: [arrow('client', 'server', 'put x = A')] })
+  server.x = 'A'
+  if (durable) server.disk = 'A'
   story.change('server', { notes: notesOf(server) })
   story.answer(put, {})
   story.draw(

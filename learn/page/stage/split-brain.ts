@@ -11,24 +11,24 @@ const note = (x: string) => [`x = ${x}`]
 function begin(third: boolean): Story {
   const story = new Story([
     plainNode('Ann', 'client'),
-    ...(third ? [plainNode('manager', 'manager', ['1: primary A, backup B'])] : []),
-    plainNode('A', 'primary', note('0')),
-    plainNode('B', 'backup', note('0')),
+    ...(third ? [plainNode('manager', 'manager', ['1: primary n1, backup n2'])] : []),
+    plainNode('n1', 'primary', ['no x']),
+    plainNode('n2', 'backup', ['no x']),
     plainNode('Bob', 'client'),
   ])
   story.draw(
-    'A is the primary, and sends every write to its backup B. Ann can reach A, and Bob can reach B. x is 0.',
+    'n1 is the primary, and sends every write to its backup n2. Ann can reach n1, and Bob can reach n2. x has no value yet.',
     {
       cites: 'CR §4',
     },
   )
-  const first = story.call('Ann', 'put x = 1', { f: 'put', key: 'x', value: '1' })
-  story.draw('Ann writes.', { arrows: [arrow('Ann', 'A', 'put x = 1'), arrow('A', 'B', 'x = 1')] })
-  story.change('A', { notes: note('1') })
-  story.change('B', { notes: note('1') })
+  const first = story.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' })
+  story.draw('Ann writes.', { arrows: [arrow('Ann', 'n1', 'put x = A'), arrow('n1', 'n2', 'x = A')] })
+  story.change('n1', { notes: note('A') })
+  story.change('n2', { notes: note('A') })
   story.answer(first, {})
-  story.draw('B has the write, and confirms it. A answers Ann.', {
-    arrows: [arrow('B', 'A', 'ok'), arrow('A', 'Ann', 'ok')],
+  story.draw('n2 has the write, and confirms it. n1 answers Ann.', {
+    arrows: [arrow('n2', 'n1', 'ok'), arrow('n1', 'Ann', 'ok')],
   })
   return story
 }
@@ -37,33 +37,33 @@ function begin(third: boolean): Story {
 export function splitBrain(): readonly StageFrame[] {
   const story = begin(false)
   story.draw(
-    'The link between A and B breaks. Both are alive, but neither can tell a dead server from a broken link.',
+    'The link between n1 and n2 breaks. Both are alive, but neither can tell a dead server from a broken link.',
     {
-      arrows: [arrow('A', 'B', 'heartbeat', 'lost'), arrow('B', 'A', 'heartbeat', 'lost')],
+      arrows: [arrow('n1', 'n2', 'heartbeat', 'lost'), arrow('n2', 'n1', 'heartbeat', 'lost')],
       tone: 'bad',
     },
   )
-  story.change('B', { role: 'primary' })
+  story.change('n2', { role: 'primary' })
   story.draw(
-    'B receives nothing for a while, decides that A is dead, and becomes a primary. A decides that B is dead, and continues alone.',
+    'n2 receives nothing for a while, decides that n1 is dead, and becomes a primary. n1 decides that n2 is dead, and continues alone.',
     {
       tone: 'bad',
     },
   )
-  const put = story.call('Ann', 'put x = 2', { f: 'put', key: 'x', value: '2' })
-  story.change('A', { notes: note('2') })
-  story.draw('Ann writes to A.', { arrows: [arrow('Ann', 'A', 'put x = 2')] })
+  const put = story.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
+  story.change('n1', { notes: note('B') })
+  story.draw('Ann writes to n1.', { arrows: [arrow('Ann', 'n1', 'put x = B')] })
   story.answer(put, {})
-  story.draw('A answers at once, because it believes that it has no backup.', {
-    arrows: [arrow('A', 'Ann', 'ok')],
+  story.draw('n1 answers at once, because it believes that it has no backup.', {
+    arrows: [arrow('n1', 'Ann', 'ok')],
   })
   const get = story.call('Bob', 'get x', { f: 'get', key: 'x' })
-  story.draw('Bob asks B, which is a primary now.', { arrows: [arrow('Bob', 'B', 'get x')] })
-  story.answer(get, { found: { value: '1' } })
+  story.draw('Bob asks n2, which is a primary now.', { arrows: [arrow('Bob', 'n2', 'get x')] })
+  story.answer(get, { found: { value: 'A' } })
   story.draw(
-    'Bob gets 1, after Ann was told that 2 is written. Two primaries have different data. This is a split brain.',
+    'Bob gets A, after Ann was told that B is written. Two primaries have different data. This is a split brain.',
     {
-      arrows: [arrow('B', 'Bob', 'x = 1')],
+      arrows: [arrow('n2', 'Bob', 'x = A')],
       tone: 'bad',
     },
   )
@@ -73,42 +73,42 @@ export function splitBrain(): readonly StageFrame[] {
 /** A third party, the manager, decides which server is the primary. */
 export function managerDecides(): readonly StageFrame[] {
   const story = begin(true)
-  story.draw('The link between A and B breaks. Both can still reach the manager.', {
+  story.draw('The link between n1 and n2 breaks. Both can still reach the manager.', {
     arrows: [
-      arrow('A', 'B', 'heartbeat', 'lost'),
-      arrow('A', 'manager', 'alive'),
-      arrow('B', 'manager', 'alive'),
+      arrow('n1', 'n2', 'heartbeat', 'lost'),
+      arrow('n1', 'manager', 'alive'),
+      arrow('n2', 'manager', 'alive'),
     ],
   })
-  const put = story.call('Ann', 'put x = 2', { f: 'put', key: 'x', value: '2' })
-  story.change('A', { notes: ['x = 1', 'waits for B: x = 2'] })
-  story.draw('Ann writes to A. A may not answer before its backup has the write.', {
-    arrows: [arrow('Ann', 'A', 'put x = 2'), arrow('A', 'B', 'x = 2', 'lost')],
+  const put = story.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
+  story.change('n1', { notes: ['x = A', 'waits for n2: x = B'] })
+  story.draw('Ann writes to n1. n1 may not answer before its backup has the write.', {
+    arrows: [arrow('Ann', 'n1', 'put x = B'), arrow('n1', 'n2', 'x = B', 'lost')],
   })
   const get = story.call('Bob', 'get x', { f: 'get', key: 'x' })
-  story.draw('Bob asks B. B is a backup, so it refuses, whatever it believes about A.', {
-    arrows: [arrow('Bob', 'B', 'get x', 'refused')],
+  story.draw('Bob asks n2. n2 is a backup, so it refuses, whatever it believes about n1.', {
+    arrows: [arrow('Bob', 'n2', 'get x', 'refused')],
   })
-  story.change('manager', { notes: ['1: primary A, backup B', '2: primary A'] })
-  story.change('B', { role: 'removed' })
-  story.draw('Both report the broken link. The manager decides: configuration 2 contains only A.', {
+  story.change('manager', { notes: ['1: primary n1, backup n2', '2: primary n1'] })
+  story.change('n2', { role: 'removed' })
+  story.draw('Both report the broken link. The manager decides: configuration 2 contains only n1.', {
     arrows: [
-      arrow('A', 'manager', 'B is silent'),
-      arrow('manager', 'A', '2: A'),
-      arrow('manager', 'B', '2: A'),
+      arrow('n1', 'manager', 'n2 is silent'),
+      arrow('manager', 'n1', '2: n1'),
+      arrow('manager', 'n2', '2: n1'),
     ],
     cites: 'CR §3',
   })
-  story.change('A', { notes: note('2') })
+  story.change('n1', { notes: note('B') })
   story.answer(put, {})
-  story.draw('Now A may answer alone, because configuration 2 has no backup to wait for.', {
-    arrows: [arrow('A', 'Ann', 'ok')],
+  story.draw('Now n1 may answer alone, because configuration 2 has no backup to wait for.', {
+    arrows: [arrow('n1', 'Ann', 'ok')],
     tone: 'good',
   })
-  story.draw('Bob asks A.', { arrows: [arrow('Bob', 'A', 'get x')] })
-  story.answer(get, { found: { value: '2' } })
+  story.draw('Bob asks n1.', { arrows: [arrow('Bob', 'n1', 'get x')] })
+  story.answer(get, { found: { value: 'B' } })
   story.draw('He waited longer, and got the correct value.', {
-    arrows: [arrow('A', 'Bob', 'x = 2')],
+    arrows: [arrow('n1', 'Bob', 'x = B')],
     tone: 'good',
   })
   return story.frames

@@ -2,7 +2,7 @@
 import type { StageFrame } from './frame.ts'
 import { arrow, plainNode, Story } from './story.ts'
 
-const COPIES = ['A', 'B'] as const
+const COPIES = ['n1', 'n2'] as const
 type Copy = (typeof COPIES)[number]
 
 /**
@@ -10,25 +10,25 @@ type Copy = (typeof COPIES)[number]
  * senders.
  */
 const ARRIVALS: readonly { readonly copy: Copy; readonly from: string; readonly value: string }[] = [
-  { copy: 'A', from: 'Ann', value: '1' },
-  { copy: 'B', from: 'Bob', value: '2' },
-  { copy: 'A', from: 'Bob', value: '2' },
-  { copy: 'B', from: 'Ann', value: '1' },
+  { copy: 'n1', from: 'Ann', value: 'A' },
+  { copy: 'n2', from: 'Bob', value: 'B' },
+  { copy: 'n1', from: 'Bob', value: 'B' },
+  { copy: 'n2', from: 'Ann', value: 'A' },
 ]
 
 export function twoOrders(): readonly StageFrame[] {
-  const x: Record<Copy, string> = { A: '0', B: '0' }
+  const x: Record<Copy, string> = { n1: '', n2: '' }
   const story = new Story([
     plainNode('Ann', 'client'),
-    ...COPIES.map((copy) => plainNode(copy, 'copy', ['x = 0'])),
+    ...COPIES.map((copy) => plainNode(copy, 'copy', ['no x'])),
     plainNode('Bob', 'client'),
   ])
   story.draw('There are two copies of x. Clients write to both, and wait for both answers.')
   const puts = {
-    Ann: story.call('Ann', 'put x = 1', { f: 'put', key: 'x', value: '1' }),
-    Bob: story.call('Bob', 'put x = 2', { f: 'put', key: 'x', value: '2' }),
+    Ann: story.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' }),
+    Bob: story.call('Bob', 'put x = B', { f: 'put', key: 'x', value: 'B' }),
   }
-  story.draw('Ann writes 1, and Bob writes 2, at the same time.')
+  story.draw('Ann writes A, and Bob writes B, at the same time.')
   for (const { copy, from, value } of ARRIVALS) {
     x[copy] = value
     story.change(copy, { notes: [`x = ${value}`] })
@@ -37,16 +37,16 @@ export function twoOrders(): readonly StageFrame[] {
   story.answer(puts.Ann, {})
   story.answer(puts.Bob, {})
   story.draw(
-    `Both writes are answered with ok. A has ${x.A}, and B has ${x.B}: each copy keeps the write that arrived last.`,
+    `Both writes are answered with ok. n1 has ${x.n1}, and n2 has ${x.n2}: each copy keeps the write that arrived last.`,
     {
       tone: 'bad',
     },
   )
   for (const [reader, copy] of [
-    ['Ann', 'A'],
-    ['Ann', 'B'],
-    ['Bob', 'B'],
-    ['Bob', 'A'],
+    ['Ann', 'n1'],
+    ['Ann', 'n2'],
+    ['Bob', 'n2'],
+    ['Bob', 'n1'],
   ] as const) {
     const get = story.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
     story.draw(`${reader} reads at ${copy}.`, { arrows: [arrow(reader, copy, 'get x')] })
@@ -54,7 +54,7 @@ export function twoOrders(): readonly StageFrame[] {
     story.draw(`${reader} gets ${x[copy]}.`, { arrows: [arrow(copy, reader, `x = ${x[copy]}`)] })
   }
   story.draw(
-    'Ann sees 2 and then 1. Bob sees 1 and then 2. No server has failed, but the copies stay different for ever.',
+    'Ann sees B and then A. Bob sees A and then B. No server has failed, but the copies stay different for ever.',
     {
       tone: 'bad',
     },

@@ -9,6 +9,7 @@ import { CoordinatorCard } from './coordinator-card.tsx'
 import { areApart, type Layout, layOut, serverOrder, serversOf, type Taller } from './geometry.ts'
 import { LinkLayer } from './link-layer.tsx'
 import { ServerCard } from './server-card.tsx'
+import { notIntroduced } from './told-view.ts'
 import { typeScale } from './type-scale.ts'
 
 const USUAL: Taller = () => 0
@@ -52,7 +53,7 @@ export function Figure(props: FigureProps) {
   const at = (name: string) => layout.boxes.get(name) ?? NOWHERE
   return (
     <div
-      class={`figure ${brief ? 'brief' : ''} ${layout.upright ? 'upright' : ''}`}
+      class={`figure ${brief ? `brief ${notIntroduced(page)}` : ''} ${layout.upright ? 'upright' : ''}`}
       ref={root}
       style={{ height: `${layout.height}px` }}
     >

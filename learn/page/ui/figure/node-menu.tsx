@@ -16,7 +16,8 @@ const STATES: Readonly<Record<ProcessState, string>> = {
   silent: 'does not answer',
 }
 
-export const shortName = (name: string): string => name.replace('coordinator-', 'c')
+/** Shortens `coordinator-1` to `Z1`, as in the chapter on ZooKeeper. `c1` is the name of a chain. */
+export const shortName = (name: string): string => name.replace('coordinator-', 'Z')
 
 /** Says in words what is wrong with a process. */
 export function ProcessNote({ node }: { readonly node: ProcessView }) {

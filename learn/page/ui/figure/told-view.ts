@@ -4,8 +4,10 @@ import type { Chapter } from '../../chapters/chapter.ts'
 import { chapterOf } from '../guide/open-scenario.ts'
 import type { Page } from '../run/page.ts'
 
-/** The chapter that introduces the coordinators. */
+/** The chapter that introduces the coordinators and the epochs. */
 const INTRODUCED_IN = 8
+/** The chapter that introduces the mark `durable`. */
+const DISKS_IN = 11
 /**
  * The chapter that compares replication protocols. From this chapter on, the scenarios are only about the
  * data servers, so the coordinators are hidden again.
@@ -28,6 +30,13 @@ export function toldView({ state, runner }: Page, view: BoardView): BoardView {
   return { ...view, messages: view.messages.filter((message) => !isCoordinating(message)) }
 }
 
+/** Returns the classes that hide those parts of a card that a later chapter introduces. */
+export function notIntroduced({ state }: Page): string {
+  const chapter = state.scenario === null ? null : chapterOf(state.chapter)
+  if (chapter === null) return ''
+  return `${chapter.number < INTRODUCED_IN ? 'no-epochs' : ''} ${chapter.number < DISKS_IN ? 'no-disks' : ''}`
+}
+
 function withoutCoordinators(view: BoardView): BoardView {
   const hidden = new Set(view.coordinators.map(({ name }) => name))
   const isShown = ({ from, to }: { readonly from: string; readonly to: string }) =>
@@ -35,6 +44,7 @@ function withoutCoordinators(view: BoardView): BoardView {
   return {
     ...view,
     coordinators: [],
+    caption: view.caption?.text.includes('coordinator') === true ? null : view.caption,
     messages: view.messages.filter((message) => message.plane !== 'zookeeper' && isShown(message)),
     links: view.links.filter(isShown),
   }

@@ -15,9 +15,9 @@ const LEGEND: readonly (readonly [Plane, string])[] = [
 
 const TRIALS: readonly { readonly title: string; readonly run: (runner: Runner) => void }[] = [
   {
-    title: 'Write x = 1, slowly',
+    title: 'Write x = A, slowly',
     run: (runner) => {
-      void runner.act({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value: '1' } })
+      void runner.act({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value: 'A' } })
       runner.setSpeed(0.05)
       runner.play()
     },
@@ -90,14 +90,14 @@ function Legend() {
     <ul class="legend">
       <li>
         <span class="version clean">
-          <b>5</b>
+          <b>A</b>
           <small>3</small>
         </span>{' '}
         clean: committed by the tail (small: its version)
       </li>
       <li>
         <span class="version dirty">
-          <b>6</b>
+          <b>B</b>
           <small>4</small>
         </span>{' '}
         dirty: this server does not know whether it is committed

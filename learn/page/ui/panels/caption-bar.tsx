@@ -5,6 +5,7 @@ import { usePage } from '../run/page.ts'
 /** Shows the function that has just run, its file, and the section of the paper that it implements. */
 export const CaptionBar = memo(({ caption }: { readonly caption: CaptionView | null }) => {
   const page = usePage()
+  if (caption === null && page.state.scenario !== null) return <p class="caption">Time passes.</p>
   if (caption === null) return <p class="caption">Nothing has happened yet. Press play, or send a request.</p>
   return (
     <p class="caption">

@@ -26,7 +26,7 @@ interface Draft {
 const FIRST: Draft = {
   type: 'put',
   key: 'x',
-  value: '1',
+  value: 'A',
   expect: '',
   at: '',
   consistency: 'strong',
@@ -44,7 +44,10 @@ function operationOf({ type, key, value, expect, at, consistency, bound }: Draft
 }
 
 /** Suggests the next value to write, so that repeated writes have different values. */
-const following = (value: string): string => (/^\d+$/.test(value) ? String((Number(value) + 1) % 1e9) : value)
+function following(value: string): string {
+  if (/^[A-Z]$/.test(value)) return value === 'Z' ? 'A' : String.fromCharCode(value.charCodeAt(0) + 1)
+  return /^\d+$/.test(value) ? String((Number(value) + 1) % 1e9) : value
+}
 
 interface ComposerProps {
   /** The names of the clients, separated by spaces. */
@@ -78,7 +81,9 @@ export const Composer = memo(({ clients, servers, chosen }: ComposerProps) => {
         name="operation"
         value={type}
         options={TYPES}
-        onChange={(chosenNow) => change({ type: chosenNow })}
+        onChange={(chosenNow) =>
+          change({ type: chosenNow, ...(chosenNow === 'increment' && { value: '1' }) })
+        }
       />
       <Field label="key" value={draft.key} onChange={(key) => change({ key })} />
       {type === 'cas' && (

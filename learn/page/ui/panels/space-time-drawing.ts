@@ -113,7 +113,7 @@ function drawGrid(context: CanvasRenderingContext2D, { x, picture, paint }: Grou
   for (const [row, { name, isDown }] of rows.entries()) {
     const middle = TOP + ROW * (row + 0.5)
     context.fillStyle = isDown ? paint.bad : paint.ink
-    context.fillText(name.replace('coordinator-', 'c').replace('client-', 'client '), 6, middle)
+    context.fillText(name.replace('coordinator-', 'Z').replace('client-', 'client '), 6, middle)
     context.strokeStyle = paint.line
     context.lineWidth = 1
     context.beginPath()
