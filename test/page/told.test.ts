@@ -52,7 +52,7 @@ test('Step passes no action of the script, in a story and after the visitor has 
 })
 
 test('Space pauses a scenario that was clicked, and does not click it again', async () => {
-  const page = await goTo('7')
+  const page = await open({ hash: '#7' })
   await page.locator('.scenario > button', { hasText: 'Run 1' }).click()
   await ready(page)
   await page.keyboard.press('ArrowRight')
