@@ -1,5 +1,13 @@
-/** Regenerates the screenshots of the guide in docs/page: `npm run screenshots`. */
-import { openAt, withBrowser } from './built-page.ts'
+/**
+ * Regenerates the screenshots of the guide in docs/page: `npm run screenshots`. The moving picture of the
+ * first screen needs Debian's package apngasm.
+ */
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Browser } from 'playwright-core'
+import { openAt, PAGE, withBrowser } from './built-page.ts'
 
 const SCREENS = {
   'lecture-1080': { width: 1920, height: 1080 },
@@ -21,7 +29,41 @@ const PICTURES = [
   ),
 ]
 
+const FRAME_MS = 100
+const FRAMES_MAX = 200
+
+/** Records one round of the first screen as an animated PNG. A fake clock makes the frames evenly spaced. */
+async function recordFirstScreen(browser: Browser): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'catenary-frames-'))
+  const page = await browser.newPage({ viewport: { width: 760, height: 680 }, reducedMotion: 'reduce' })
+  await page.clock.install()
+  await page.goto(PAGE.href)
+  await page.waitForSelector('.opening .letter')
+  await page.clock.pauseAt(Date.now() + 60_000)
+  await page.locator('.pause').dispatchEvent('click')
+  const isDone = () =>
+    page.evaluate("document.querySelector('.opening svg').ariaLabel === 'The reader has B.'")
+  let wasDone = false
+  for (let frame = 0; frame < FRAMES_MAX; frame++) {
+    await page.clock.runFor(FRAME_MS)
+    if (wasDone && !(await isDone())) break
+    wasDone ||= (await isDone()) === true
+    await page.screenshot({ path: join(folder, `frame${String(frame).padStart(3, '0')}.png`) })
+  }
+  await page.close()
+  execFileSync('apngasm', [
+    'docs/page/first-screen.png',
+    join(folder, 'frame000.png'),
+    `${FRAME_MS}`,
+    '1000',
+    '-z0',
+  ])
+  rmSync(folder, { recursive: true })
+  console.log('docs/page/first-screen.png shows the first screen, moving')
+}
+
 await withBrowser(async (browser) => {
+  await recordFirstScreen(browser)
   for (const { name, address, screen } of PICTURES) {
     const page = await openAt(browser, address, screen)
     if (name.includes('lecture')) await page.keyboard.press('f')

@@ -1,7 +1,8 @@
 /**
  * Measures the teaching page in a browser without a GPU: its size, the time until it can be used, and the
  * time from an arrow key until the next step (stop) of the guide is drawn. Run it on an idle machine: `npm
- * run bench:page`. Arguments select measurements: `start`, `races`, `jumps`, `forwards`, `backwards`.
+ * run bench:page`. Arguments select measurements: `essay`, `start`, `races`, `jumps`, `forwards`,
+ * `backwards`.
  */
 import { readFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
@@ -65,8 +66,37 @@ function report(what: string, timesMs: readonly number[]): void {
   )
 }
 
+const FRAMES_A_SECOND = `(async () => {
+  const fromMs = performance.now()
+  let frames = 0
+  for (; performance.now() < fromMs + 6000; frames++) await new Promise(requestAnimationFrame)
+  return Math.round(frames / 6)
+})()`
+
+/** Measures the time until the first screen is drawn, and the frames a second from a click in each figure. */
+async function essay(browser: Browser): Promise<void> {
+  const timesMs: number[] = []
+  for (let i = 0; i < 5; i++) {
+    const page = await openAt(browser, '')
+    const drawn = await page.waitForFunction(
+      "document.querySelector('.opening .letter') && performance.now()",
+    )
+    timesMs.push(Number(await drawn.jsonValue()))
+    await page.close()
+  }
+  report('until the first screen moves', timesMs)
+  const page = await openAt(browser, '', { width: 1440, height: 900 })
+  const rates = [await page.evaluate(FRAMES_A_SECOND)]
+  for (const figure of await page.locator('main figure').all()) {
+    await figure.locator('.trials button').first().click()
+    rates.push(await page.evaluate(FRAMES_A_SECOND))
+  }
+  await page.close()
+  console.log(`frames a second, on the first screen and in each figure: ${rates.join(', ')}`)
+}
+
 async function start(browser: Browser): Promise<void> {
-  for (const address of ['', '7', '7/old-clean/4', '10/handoff', '15/writes/2']) {
+  for (const address of ['board', '7', '7/old-clean/4', '10/handoff', '15/writes/2']) {
     const timesMs: number[] = []
     const workMs: number[] = []
     for (let i = 0; i < 5; i++) {
@@ -139,6 +169,7 @@ console.log(`load of the machine: ${loadavg()[0]?.toFixed(1)}`)
 console.log(`compressed: ${Math.round(gzipSync(readFileSync(PAGE)).length / 1000)} KB`)
 const isWanted = (part: string) => process.argv.length === 2 || process.argv.includes(part)
 await withBrowser(async (browser) => {
+  if (isWanted('essay')) await essay(browser)
   if (isWanted('start')) await start(browser)
   if (isWanted('races')) await races(browser)
   if (isWanted('jumps')) await jumps(browser)

@@ -34,6 +34,20 @@ export interface OperationPicture extends Pick<OperationView, 'id' | 'state'> {
   readonly value: string | null
 }
 
+/** Every run of the essay begins like this. A figure shows it while its run is recorded. */
+export const BEGINNING: Picture = {
+  servers: ['head', 'middle', 'tail'].map((role, i) => ({
+    name: `n${i + 1}`,
+    role,
+    versions: [{ version: 1, value: 'A', state: 'clean' }],
+    lease: null,
+  })),
+  members: ['n1', 'n2', 'n3'],
+  messages: [],
+  operations: {},
+  cut: [],
+}
+
 /**
  * @param story.end - the last view of the run. It has the answers of the reads, which their replies carry.
  * @param story.fromMs - earlier operations only prepare the run, and are left out.

@@ -59,6 +59,6 @@ export const AGAINST_A_QUORUM: readonly Load[] = [
     conditions: conditionsOf('slow', { protocols: RIVALS, rate: 15, readPercent: 0 }),
     shows: 'write',
     verdict:
-      'Raft wins clearly. Its leader and the fast follower are a majority, but the chain waits for everyone.',
+      'Raft wins clearly. Its leader and the fast follower are a majority, but in a chain the slow server must receive and pass on every write.',
   },
 ]

@@ -32,7 +32,9 @@ export const WRITER = 'client-1'
 export const READER = 'client-2'
 const SERVERS = ['n1', 'n2', 'n3']
 
-/** A story begins at this time of its actions. Before it, A is written and the reader opens its connections. */
+/**
+ * A story begins at this time of its actions. Before it, A is written and the reader opens its connections.
+ */
 const STORY_MS = 1000
 const PREPARATION = [put(0, WRITER, 'x', 'A'), ...SERVERS.map((server) => get(400, READER, 'y', server))]
 const WRITE = put(STORY_MS, WRITER, 'x', 'B')

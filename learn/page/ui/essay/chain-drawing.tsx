@@ -40,6 +40,12 @@ export function ChainDrawing({ picture, nowMs, introduced, look, label }: Drawin
         .map(({ id, from, to, sort }) => (
           <path key={id} class={`trail is-${sort}`} d={pathOf(wayOf(from, to))} />
         ))}
+      {introduced.lease &&
+        members
+          .filter((name) => !cut.some(([from, to]) => from === name && to === 'coordinator-1'))
+          .map((name) => (
+            <path key={name} class="trail is-lease" d={`M164 ${CLIENT_Y}L${xOf(name)} ${CARD.bottom}`} />
+          ))}
       {servers.map((server) => (
         <g key={server.name} class={marked(server.name)}>
           <Server
@@ -141,7 +147,9 @@ function Message({ message, nowMs }: { message: MessagePicture; nowMs: number })
   )
 }
 
-/** Returns the path of a message. It hangs between neighbours, and arches over a server between two others. */
+/**
+ * Returns the path of a message. It hangs between neighbours, and arches over a server between two others.
+ */
 function wayOf(from: string, to: string): Curve {
   const [fromX, toX] = [xOf(from), xOf(to)]
   const curve = (a: Point, b: Point, sag: number) => ({

@@ -1,7 +1,7 @@
 /** The figures of the essay that play told runs. */
 import { useEffect, useState } from 'preact/hooks'
 import { playedTo, recordRun, stopAt, type ToldRun } from '../../board/told-run.ts'
-import { pictureOf } from '../../essay/picture.ts'
+import { BEGINNING, pictureOf } from '../../essay/picture.ts'
 import { OPENING, type Trial } from '../../essay/runs.ts'
 import { ChainDrawing, type Introduced } from './chain-drawing.tsx'
 import { Choices } from './choices.tsx'
@@ -10,7 +10,7 @@ import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.t
 /** At this speed, a message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
 /** Playback rests at a stop for this long for each letter of its sentence. */
-const READING_MS = 55
+const READING_MS = 40
 const OPENING_REST_MS = 1500
 /** A figure records its first run when it comes this close to the window. */
 const AHEAD_PX = 500
@@ -41,7 +41,16 @@ function Scene(props: {
   look?: boolean
 }) {
   const { shown, nowMs, introduced, look = false } = props
-  if (shown === null) return <div class="drawing" />
+  if (shown === null)
+    return (
+      <ChainDrawing
+        picture={BEGINNING}
+        nowMs={0}
+        introduced={introduced}
+        look={[]}
+        label="Every server holds A."
+      />
+    )
   const { board, stops } = shown.run
   board.seek(board.history.spanMs)
   const end = board.view
@@ -112,11 +121,12 @@ export function ChainFigure({
   const stops = shown?.run.stops ?? []
   const nowMs = playback.ms ?? stops[0]?.atMs ?? 0
   const index = stopAt(stops, nowMs)
-  const stop = stops[index]
+  const stop = shown?.trial === trial ? stops[index] : undefined
+  const restMs = (stop?.say.length ?? 0) * READING_MS
   useFrames(isPlaying && isInSight && shown?.trial === trial, (realMs) => {
     if (shown === null || stop === undefined) return
     if (index === stops.length - 1) setPlayback({ ...playback, isPlaying: false })
-    else if (stop.atMs === nowMs && restedMs < stop.say.length * READING_MS * (index === 0 ? 0.5 : 1))
+    else if (stop.atMs === nowMs && restedMs < restMs)
       setPlayback({ ...playback, restedMs: restedMs + realMs })
     else {
       const ms = playedTo(shown.run, { nowMs, realMs, speed: SPEED })
@@ -135,7 +145,8 @@ export function ChainFigure({
       <figcaption class={`is-${verdict} ${stop?.atMs === nowMs ? '' : 'is-past'}`} aria-live="polite">
         {chosen === null ? 'Press a button above.' : stop?.say}
       </figcaption>
-      <div class="steps">
+      <div class="steps" style={{ '--rested': isPlaying && restMs > 0 ? Math.min(1, restedMs / restMs) : 0 }}>
+        {chosen !== null && <span>{isPlaying ? 'Playing step' : 'Step'}</span>}
         {chosen !== null &&
           stops.map(({ atMs }, i) => (
             <button

@@ -33,7 +33,7 @@ export function Essay() {
         </h1>
         <p class="lead">
           A <Write>write</Write> travels along a chain of servers, and any of them answers a <Read>read</Read>
-          , but one that is not sure <Query>asks the tail</Query> first.
+          , but one that is not sure <Query>asks the last one</Query> first.
         </p>
         <OpeningFigure />
         <a class="begin" href={`#${ESSAY_ADDRESS}`}>
@@ -76,8 +76,8 @@ const Chain = () => (
       </p>
       <ChainFigure trials={CHAIN} />
       <p class="aside">
-        Our data is a single letter. Every figure runs the code of a real store, on a simulated network and in
-        slow motion.
+        Our data is a single letter. Every figure runs the code of a real key-value store, on a simulated
+        network and in slow motion.
       </p>
     </section>
     <section>
@@ -96,8 +96,8 @@ const Reads = () => (
     <section>
       <h2>Clean and dirty</h2>
       <p>
-        CRAQ, <em>Chain Replication with Apportioned Queries</em>, lets every server answer. A server marks a
-        new value as <Dirty>dirty</Dirty>, and keeps the old one beside it. When the{' '}
+        CRAQ, <em>Chain Replication with Apportioned Queries</em>, shares out the reads: every server answers
+        them. A server marks a new value as <Dirty>dirty</Dirty>, and keeps the old one beside it. When the{' '}
         <Ack>acknowledgement</Ack> passes, the server knows that the new value is committed. It marks that
         value as <Clean>clean</Clean>, and drops the old one.
       </p>
@@ -120,12 +120,13 @@ const Reads = () => (
       </p>
       <p>
         Could a server skip the question to the tail? It has two values to choose from, the{' '}
-        <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both, and watch what the reader gets.
+        <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both: each goes wrong when a different
+        link is slow.
       </p>
       <ChainFigure trials={WRONG_ANSWER} introduced={{ dirty: true }} />
       <p>
         In both cases the head holds the same two values. It cannot see whether B is still on its way or
-        already committed. Only the tail knows.
+        already committed. The tail always knows, because a value is committed when it arrives there.
       </p>
     </section>
   </>
@@ -150,7 +151,8 @@ const Failures = () => (
       </p>
       <p>
         The cure is a <Lease>lease</Lease>: the permission to answer reads for a short time. A server has to
-        renew it again and again. The coordinator waits until the lease has ended before it removes a server.
+        renew it with the coordinator again and again. The coordinator waits until the lease has ended before
+        it removes a server.
       </p>
       <ChainFigure trials={REMOVED_MEMBER} introduced={{ dirty: true, coordinator: true, lease: true }} />
     </section>
@@ -161,10 +163,11 @@ const Quorum = () => (
   <section>
     <h2>Against a quorum</h2>
     <p>
-      Most replicated stores use a <em>quorum</em> instead, for example with the protocol Raft. One server,
-      the <em>leader</em>, sends each <Write>write</Write> to its <em>followers</em>, and waits only for a
-      majority: two servers of three, itself included. Usually the leader also answers all <Read>reads</Read>.
-      Both protocols get the same requests here. Guess the winner first.
+      Most replicated stores use a <em>quorum</em> instead, for example by a set of rules (a protocol) called
+      Raft. One server, the <em>leader</em>, sends each <Write>write</Write> to its <em>followers</em>, and
+      waits only for a majority: two servers of three, itself included. That is safe, because any two
+      majorities share a server. Usually the leader also answers all <Read>reads</Read>. Both protocols get
+      the same requests here. Guess the winner first.
     </p>
     <LoadFigure loads={AGAINST_A_QUORUM} />
     <p>
@@ -200,8 +203,8 @@ const Questions = () => (
       </details>
     ))}
     <p>
-      The course goes on to power cuts, new servers, and how the coordinator survives its own failures. On the
-      full board, you can drop any message yourself.
+      The course goes on to power cuts, new servers, and how the coordinator survives its own failures. The
+      full board shows every message of a cluster, and lets you drop any of them.
     </p>
     <Elsewhere />
     <p class="aside">

@@ -7,8 +7,8 @@ import { figuresAt, type LaneRecord } from '../../race/record.ts'
 import { Choices } from './choices.tsx'
 import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.ts'
 
-/** At this speed, a message of 10 ms travels for a seventh of a second. */
-const SPEED = 1 / 14
+/** At this speed, a message of 10 ms travels for a tenth of a second. */
+const SPEED = 1 / 10
 /** A server's bar shows how busy it was during this time. */
 const BUSY_WINDOW_MS = 150
 /** The median is computed again after this much virtual time, so that it stays readable. */
@@ -138,7 +138,7 @@ function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProp
               rx="3"
             />
             <text class="note" y="44">
-              {Math.round(busy * 10) * 10} % busy
+              {Math.round(busy * 20) * 5} % busy
             </text>
           </g>
         )
