@@ -1,5 +1,6 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { ClientAddresses, WatchOptions } from '../../learn/live/watch-cluster.ts'
+import { restoreUmask } from '../../runtime/storage/private-files.ts'
 import { basicAuthorization } from '../../transport/basic-authorization.ts'
 import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
@@ -51,7 +52,7 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
     throw new UsageError('--export writes files, which cannot show a cluster; leave out --connect')
   refuseOtherOptions(['export'], 'does nothing beside --export')
   const { exportSite } = await import('../../learn/page/serve/export-site.ts')
-  say(`Wrote ${await exportSite(directory)} files to ${directory}.`)
+  say(`Wrote ${await exportSite(directory, { umask: restoreUmask() })} files to ${directory}.`)
   note('index.html is the page. guide/index.html is the guide, which needs no JavaScript.')
 }
 

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, extname, join } from 'node:path'
 import { Marked, Renderer, type Tokens } from 'marked'
 import type { Plugin } from 'vite'
 
@@ -42,7 +42,19 @@ export const guideText = (): Plugin => ({
 
 const siteName = (file: string): string => file.replace(/\.md$/, '').replace('README', 'index')
 
+const GUIDE = join(import.meta.dirname, '../../docs/guide')
+const STILLS = join(import.meta.dirname, 'race/stills')
+
+/** Returns an image of the repository as a URL that holds its bytes, so that the site needs no other file. */
+function imageUrl(path: string): string {
+  const type = extname(path).slice(1).replace('svg', 'svg+xml').replace('jpg', 'jpeg')
+  return `data:image/${type};base64,${readFileSync(join(GUIDE, path), 'base64')}`
+}
+
 const site = new Marked({
+  walkTokens(token) {
+    if (token.type === 'image' && !/^https?:/.test(token.href)) token.href = imageUrl(token.href)
+  },
   renderer: {
     link({ href, tokens }) {
       const text = this.parser.parseInline(tokens)
@@ -54,23 +66,25 @@ const site = new Marked({
   },
 })
 
-/** Writes the whole guide as HTML next to the page, for `catenary lab --export`. */
+/** Turns a text of docs/guide into HTML for the exported site. */
+export const siteHtml = (text: string): string => site.parse(text, { async: false })
+
+/** Writes the whole guide as HTML and the races' stills next to the page, for `catenary lab --export`. */
 export const siteTexts = (): Plugin => ({
   name: 'site-texts',
   apply: (_, { mode }) => mode === 'page',
   generateBundle() {
-    const folder = join(import.meta.dirname, '../../docs/guide')
-    const texts = readdirSync(folder).map((file) => {
-      const text = readFileSync(join(folder, file), 'utf8')
-      return [
-        siteName(file),
-        { title: /^# (.*)/.exec(text)?.[1] ?? file, html: site.parse(text, { async: false }) },
-      ]
+    const emit = (fileName: string, entries: readonly (readonly [string, unknown])[]) =>
+      this.emitFile({ type: 'asset', fileName, source: JSON.stringify(Object.fromEntries(entries)) })
+    const texts = readdirSync(GUIDE).flatMap((file) => {
+      if (!file.endsWith('.md')) return []
+      const text = readFileSync(join(GUIDE, file), 'utf8')
+      return [[siteName(file), { title: /^# (.*)/.exec(text)?.[1] ?? file, html: siteHtml(text) }] as const]
     })
-    this.emitFile({
-      type: 'asset',
-      fileName: 'guide.json',
-      source: JSON.stringify(Object.fromEntries(texts)),
-    })
+    const stills = readdirSync(STILLS).map(
+      (file) => [basename(file, '.jsonl'), readFileSync(join(STILLS, file), 'utf8')] as const,
+    )
+    emit('guide.json', texts)
+    emit('stills.json', stills)
   },
 })

@@ -5,11 +5,26 @@ import { join } from 'node:path'
 /** All rights of the group and of the other accounts. */
 const OTHERS = 0o077
 
+/** The umask with which this process was started, once `writePrivately` has replaced it. */
+let inheritedUmask: number | null = null
+
 /**
  * Sets the umask, so that only this account can access the files that this process and its children create.
  */
 export function writePrivately(): void {
-  process.umask(OTHERS)
+  const replaced = process.umask(OTHERS)
+  inheritedUmask ??= replaced
+}
+
+/**
+ * Undoes `writePrivately`, for a command whose files are meant to be published.
+ *
+ * @returns the umask with which this process was started.
+ */
+export function restoreUmask(): number {
+  const umask = inheritedUmask ?? process.umask(OTHERS)
+  process.umask(umask)
+  return umask
 }
 
 /**

@@ -1,39 +1,72 @@
 /** Writes the page and the guide as files that any web server can host, under any path. */
-import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { escapeHtml } from '../../../sim/checker/explain/text.ts'
-import { recordRun } from '../board/told-run.ts'
-import type { BoardView } from '../board/view.ts'
 import type { Chapter, Scenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
 import { addressOf } from '../chapters/position.ts'
-import type { StageFrame } from '../stage/frame.ts'
 import { builtPage } from './page-files.ts'
+import { drawBoard } from './pictures/board.ts'
+import { drawHistory } from './pictures/history.ts'
+import { type DrawnStop, span } from './pictures/parts.ts'
+import { drawRace } from './pictures/race.ts'
+import { drawFrame } from './pictures/stage.ts'
 
 /** The files of docs/guide as HTML, by their names on the site. learn/page/guide-text.ts builds them. */
 type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
+/** The files of learn/page/race/stills, by the ids of their races. */
+type Stills = Readonly<Record<string, string>>
+
+/** The explanation of each mark in the pictures. A chapter gets those that its pictures need. */
+const LEGEND: Readonly<Record<string, string>> = {
+  'value clean': `${span('value clean', 'A')} is a clean value.`,
+  'value dirty': `${span('value dirty', 'B')} is a dirty value, which is not known here to be committed.`,
+  'slot committed': `${span('slot committed', '1')} is a committed log entry.`,
+  'slot new': `${span('slot new', '1')} is a log entry that has just arrived.`,
+  'slot dropped': `${span('slot dropped', '1')} is a log entry that was discarded.`,
+  'message right': 'Arrows are messages.',
+  point: 'A dot marks a moment at which the operation may have taken effect.',
+  loads: 'A box is a replica, and shows how busy it was in the last second. The times are medians.',
+}
 
 /**
- * Writes the site. Existing files with the same names are replaced, and other files are kept. @returns the
- * number of files written.
+ * Writes the site. Existing files with the same names are replaced, and other files are kept.
+ *
+ * @param options.umask - the permissions that the files and folders do not get, also if they exist already.
+ * @returns the number of files written.
  */
 export async function exportSite(
   directory: string,
-  { pageDirectory = builtPage(), chapters = CHAPTERS } = {},
+  { pageDirectory = builtPage(), chapters = CHAPTERS, umask = 0o022 } = {},
 ): Promise<number> {
-  const texts: Texts = JSON.parse(await readFile(join(pageDirectory, 'guide.json'), 'utf8'))
+  const built = (name: string) => readFile(join(pageDirectory, name), 'utf8')
+  const write = async (name: string, text: string) => {
+    await writeFile(join(directory, name), text)
+    await setMode(join(directory, name), 0o666 & ~umask)
+  }
+  const texts: Texts = JSON.parse(await built('guide.json'))
+  const stills: Stills = JSON.parse(await built('stills.json'))
   await mkdir(join(directory, 'guide'), { recursive: true })
-  await copyFile(join(pageDirectory, 'site.css'), join(directory, 'guide', 'site.css'))
-  const app = await readFile(join(pageDirectory, 'index.html'), 'utf8')
+  await setMode(join(directory, 'guide'), 0o777 & ~umask)
+  // A folder that holds other files may be private on purpose, such as a home directory.
+  const isOurs = (await readdir(directory)).every((name) => name === 'guide' || name === 'index.html')
+  if (isOurs) await setMode(directory, 0o777 & ~umask)
+  await write('guide/site.css', await built('site.css'))
   const hint = ' <a href="guide/index.html">The guide</a> can be read without them.</noscript>'
-  await writeFile(join(directory, 'index.html'), app.replace('</noscript>', hint))
+  await write('index.html', (await built('index.html')).replace('</noscript>', hint))
   for (const [name, { title, html }] of Object.entries(texts)) {
     const chapter = chapters.find(({ id }) => id === name)
-    const runs = chapter === undefined ? '' : await runsOf(chapter)
-    const body = html.replace('<h2>Exercises', (heading) => runs + heading)
-    await writeFile(join(directory, 'guide', `${name}.html`), pageOf({ title, body }, chapter))
+    const runs = chapter === undefined ? '' : await runsOf(chapter, stills)
+    const body = html.replace(/<h2>Exercises|$/, (heading) => runs + heading)
+    await write(`guide/${name}.html`, pageOf({ title, body }, chapter))
   }
   return Object.keys(texts).length + 2
+}
+
+/** Sets the permissions of a file or folder, if this account owns it. Bits such as setgid are kept. */
+async function setMode(path: string, permissions: number): Promise<void> {
+  const { mode, uid } = await stat(path)
+  if (uid === process.getuid?.()) await chmod(path, (mode & 0o7000) | permissions)
 }
 
 function pageOf(
@@ -60,64 +93,23 @@ ${nav}
 `
 }
 
-async function runsOf(chapter: Chapter): Promise<string> {
-  let html = '<h2>The runs</h2>\n'
+async function runsOf(chapter: Chapter, stills: Stills): Promise<string> {
+  let html = ''
   for (const slide of chapter.scenarios) {
-    const stops = (await stopsOf(slide)).map((stop) => `<li>${stop}</li>\n`).join('')
-    const link = `<a href="../index.html#${addressOf({ chapter, slide, stop: 0 })}">Run it.</a>`
-    html += `<details id="${slide.id}"><summary>${escapeHtml(slide.title)}</summary>
-<ol>${stops}</ol><p>${escapeHtml(slide.outcome)} ${link}</p></details>\n`
-  }
-  return html
-}
-
-/**
- * Renders each step of a scenario as HTML: its sentence for the reader, and the state of the machines at that
- * moment.
- */
-async function stopsOf(scenario: Scenario): Promise<readonly string[]> {
-  if (scenario.kind === 'stage')
-    return scenario.frames().map((frame) => escapeHtml(frame.caption) + boxes(stageLines(frame), []))
-  if (scenario.kind === 'race') return scenario.stops.map(({ text }) => escapeHtml(text))
-  if (scenario.kind === 'history')
-    return scenario.bars.map(
-      ({ client, kind, value, from, to }) => `${client} ${kind}s ${value}, from time ${from} to time ${to}.`,
+    const stops = (await stopsOf(slide, stills)).map(
+      ({ say, picture }) => `<li>${escapeHtml(say)}<figure>${picture}</figure></li>\n`,
     )
-  const { board, stops } = await recordRun(scenario)
-  return stops.map(({ say, look, atMs }) => {
-    board.seek(atMs)
-    return escapeHtml(say) + boxes(serverLines(board.view), look)
-  })
+    const link = `<a href="../index.html#${addressOf({ chapter, slide, stop: 0 })}">Run it.</a>`
+    html += `<details class="run" id="${slide.id}" open><summary>${escapeHtml(slide.title)}</summary>
+<ol>${stops.join('')}</ol><p>${escapeHtml(slide.outcome)} ${link}</p></details>\n`
+  }
+  const legend = Object.entries(LEGEND).flatMap(([mark, text]) => (html.includes(`"${mark}"`) ? text : []))
+  return `<h2>The runs</h2>\n<p class="legend">${legend.join(' ')}</p>\n${html}`
 }
 
-const stageLines = ({ nodes }: StageFrame): string[][] =>
-  nodes.map(({ id, role, state, slots, notes }) => [
-    id,
-    state === 'up' ? role : state,
-    slots.map(({ text }) => text).join(' '),
-    ...notes,
-  ])
-
-const serverLines = ({ servers }: BoardView): string[][] =>
-  servers.map(({ name, state, replicas }) => [
-    name,
-    state === 'up' ? '' : state,
-    ...replicas.flatMap(({ role, epoch, keys }) => [
-      `${role}, epoch ${epoch}`,
-      ...keys.flatMap(({ key, versions }) =>
-        versions.map(({ value, state }) => `${key} = ${value ?? '∅'} (${state})`),
-      ),
-    ]),
-  ])
-
-/** @param machines - for each machine, its name followed by its lines of text. */
-function boxes(machines: readonly (readonly string[])[], look: readonly string[]): string {
-  const drawn = machines.map(([name = '', ...lines]) => {
-    const text = lines
-      .filter((line) => line !== '')
-      .map(escapeHtml)
-      .join('<br>')
-    return `<div${look.includes(name) ? ' class="looked-at"' : ''}><b>${escapeHtml(name)}</b> ${text}</div>`
-  })
-  return `<div class="boxes">${drawn.join('')}</div>`
+async function stopsOf(scenario: Scenario, stills: Stills): Promise<readonly DrawnStop[]> {
+  if (scenario.kind === 'stage') return scenario.frames().map(drawFrame)
+  if (scenario.kind === 'race') return drawRace(scenario, stills[scenario.id] ?? '')
+  if (scenario.kind === 'history') return drawHistory(scenario.bars)
+  return drawBoard(scenario)
 }

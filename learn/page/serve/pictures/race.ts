@@ -1,0 +1,58 @@
+/** Draws the stops of a race from its stills, for the exported guide. */
+import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
+import type { RaceScenario } from '../../chapters/chapter.ts'
+import { indexOfPosition, PROTOCOLS } from '../../race/conditions.ts'
+import type { ShownLane } from '../../race/record.ts'
+import { decodeStills } from '../../race/stills.ts'
+import { type DrawnStop, percent, span } from './parts.ts'
+
+/** @param stills - the text of the race's file in race/stills/. */
+export function drawRace(race: RaceScenario, stills: string): DrawnStop[] {
+  const all = decodeStills(race, stills)
+  return race.stops.map(({ atMs, text, look }) => {
+    const lanes = all.filter(({ recordedMs }) => recordedMs === atMs)
+    if (lanes.length === 0) throw new Error(`The race ${race.id} has no still of this stop: ${text}`)
+    const longestMs = Math.max(1, ...lanes.flatMap(timesOf).map(({ ms }) => ms ?? 0))
+    const cards = lanes.map((lane) => {
+      const title = escapeHtml(PROTOCOLS[lane.protocol].title)
+      const classes = look.includes(lane.protocol) ? 'card looked-at' : 'card'
+      return `<div class="${classes}"><b>${title}</b>${drawLoads(lane)}${drawTimes(lane, longestMs)}</div>`
+    })
+    return { say: text, picture: `<div class="lanes">${cards.join('')}</div>` }
+  })
+}
+
+/** Returns the median times of the reads and the writes: for each site, if there are two. */
+function timesOf(lane: ShownLane) {
+  const { figures } = lane.viewAt(lane.recordedMs)
+  return (['read', 'write'] as const).flatMap((kind) => {
+    const { median, medianAtA, medianAtB } = figures[kind]
+    if (lane.conditions.distanceMs === 0) return [{ kind, name: String(kind), ms: median }]
+    return [
+      { kind, name: `${kind} at A`, ms: medianAtA },
+      { kind, name: `${kind} at B`, ms: medianAtB },
+    ]
+  })
+}
+
+function drawLoads(lane: ShownLane): string {
+  const { conditions, recordedMs } = lane
+  const { crash } = conditions
+  const dead = crash !== null && crash.atMs <= recordedMs ? indexOfPosition(crash.position, conditions) : null
+  const boxes = lane.viewAt(recordedMs).busy.map(({ read, write, other }, replica) => {
+    if (replica === dead) return span('bad', '✕')
+    const load = Math.min(1, read + write + other)
+    return `<span style="--load:${percent(load)}">${Math.round(100 * load)}%</span>`
+  })
+  return `<div class="loads">${boxes.join('')}</div>`
+}
+
+function drawTimes(lane: ShownLane, longestMs: number): string {
+  const bars = timesOf(lane).map(({ kind, name, ms }) => {
+    if (ms === null) return `<p>${span('soft', `${name}: no answer yet`)}</p>`
+    const bar = `<i class="time ${kind}" style="width:${percent(ms / longestMs)}"></i>`
+    return `<p>${name}: <b>${Math.round(ms)} ms</b>${bar}</p>`
+  })
+  const { waiting } = lane.viewAt(lane.recordedMs).figures
+  return `${bars.join('')}<p>${span('soft', `waiting requests: ${waiting}`)}</p>`
+}
