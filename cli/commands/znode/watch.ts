@@ -84,6 +84,7 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
     }
   })
   const stop = await set()
+  note(`Watching ${path} and everything below it. Ctrl-C stops this.`)
   await interrupted()
   stopListening()
   stop()
