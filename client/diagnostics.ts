@@ -14,7 +14,9 @@ import { isBytes } from '../protocol/is-bytes.ts'
  * })
  */
 export interface OperationMessage {
-  /** The name of the client's method, such as `get`. A call on a hash has its name in Redis, such as `HGET`. */
+  /**
+   * The name of the client's method, such as `get`. A call on a hash has its name in Redis, such as `HGET`.
+   */
   readonly operation: string
   /** The key as UTF-8, the first of several keys, or the prefix of a scan. Null if there is none. */
   readonly key: string | null

@@ -3,7 +3,9 @@ import { isUtf8 } from 'node:buffer'
 import { type InspectOptions, inspect } from 'node:util'
 import { StoreError } from '../protocol/errors.ts'
 
-/** The value of a hash's field, or of a member of another collection. It is a `Buffer` with two more methods. */
+/**
+ * The value of a hash's field, or of a member of another collection. It is a `Buffer` with two more methods.
+ */
 export interface FieldValue extends Buffer {
   /** Returns the bytes read as UTF-8, as `toString()` does. */
   text(): string

@@ -1,4 +1,6 @@
-/** The demo: it loads real data into a cluster, kills and slows down its members, and counts what was lost. */
+/**
+ * The demo: it loads real data into a cluster, kills and slows down its members, and counts what was lost.
+ */
 
 import { existsSync, mkdtempSync, readdirSync } from 'node:fs'
 import { rm } from 'node:fs/promises'

@@ -169,8 +169,8 @@ export class RaftStorage {
   }
 
   /**
-   * Appends the whole state again: the snapshot's position, term and vote, and the entries after the snapshot.
-   * The log must put these records in the place of all earlier ones, in one atomic step.
+   * Appends the whole state again: the snapshot's position, term and vote, and the entries after the
+   * snapshot. The log must put these records in the place of all earlier ones, in one atomic step.
    */
   restate(meta: SnapshotMeta, entries: readonly LogEntry[]): void {
     this.#marks = []

@@ -20,7 +20,9 @@ interface ReporterParts {
   readonly directory: NodeDirectory
   readonly tls: TlsFiles | null
   readonly isLoopback: boolean
-  /** False for a service, whose output is kept in a log. A token is as good as the secret until it expires. */
+  /**
+   * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.
+   */
   readonly showsToken: boolean
   readonly say: (text: string) => void
 }

@@ -66,6 +66,11 @@ function report(what: string, timesMs: readonly number[]): void {
   )
 }
 
+const NOTE_FIRST_SCREEN = `new MutationObserver(() => {
+  if (document.querySelector('.opening svg')) window.drawnMs ??= performance.now()
+  if (document.querySelector('.opening .letter')) window.movesMs ??= performance.now()
+}).observe(document, { childList: true, subtree: true })`
+
 const FRAMES_A_SECOND = `(async () => {
   const fromMs = performance.now()
   let frames = 0
@@ -75,16 +80,19 @@ const FRAMES_A_SECOND = `(async () => {
 
 /** Measures the time until the first screen is drawn, and the frames a second from a click in each figure. */
 async function essay(browser: Browser): Promise<void> {
+  const drawnMs: number[] = []
   const timesMs: number[] = []
   for (let i = 0; i < 5; i++) {
-    const page = await openAt(browser, '')
-    const drawn = await page.waitForFunction(
-      "document.querySelector('.opening .letter') && performance.now()",
-    )
-    timesMs.push(Number(await drawn.jsonValue()))
+    const page = await browser.newPage({ viewport: { width: 1440, height: 900 } })
+    await page.addInitScript(NOTE_FIRST_SCREEN)
+    await page.goto(PAGE.href)
+    await page.waitForFunction('window.movesMs', null, { polling: 500 })
+    drawnMs.push(await page.evaluate('window.drawnMs'))
+    timesMs.push(await page.evaluate('window.movesMs'))
     await page.close()
   }
-  report('until the first screen moves', timesMs)
+  report('until the first screen is drawn', drawnMs)
+  report('until it moves', timesMs)
   const page = await openAt(browser, '', { width: 1440, height: 900 })
   const rates = [await page.evaluate(FRAMES_A_SECOND)]
   for (const figure of await page.locator('main figure').all()) {

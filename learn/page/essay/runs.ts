@@ -35,8 +35,11 @@ const SERVERS = ['n1', 'n2', 'n3']
 /**
  * A story begins at this time of its actions. Before it, A is written and the reader opens its connections.
  */
-const STORY_MS = 1000
-const PREPARATION = [put(0, WRITER, 'x', 'A'), ...SERVERS.map((server) => get(400, READER, 'y', server))]
+const STORY_MS = 500 - BEGIN_MS
+const PREPARATION = [
+  put(STORY_MS - 500, WRITER, 'x', 'A'),
+  ...SERVERS.map((server) => get(STORY_MS - 500, READER, 'y', server)),
+]
 const WRITE = put(STORY_MS, WRITER, 'x', 'B')
 const read = (afterMs: number, server: string) => get(STORY_MS + afterMs, READER, 'x', server)
 const slow = (from: string, to: string, factor: number) => slowLink(STORY_MS - 100, from, to, factor)
@@ -52,7 +55,7 @@ function trial(
     // The essay does not speak of disks, so the servers send no messages about them.
     options: { coordinators: 1, durability: 'memory', ...options },
     actions: [...PREPARATION, ...story],
-    fromMs: BEGIN_MS + STORY_MS - 10,
+    fromMs: BEGIN_MS + STORY_MS - 1,
     untilMs: BEGIN_MS + 20_000,
     stops,
   }

@@ -7,7 +7,7 @@ import { ChainDrawing, type Introduced } from './chain-drawing.tsx'
 import { Choices } from './choices.tsx'
 import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.ts'
 
-/** At this speed, a message of 20 ms travels for 0.8 s. */
+/** The speed of playback. A message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
 /** Playback rests at a stop for this long for each letter of its sentence. */
 const READING_MS = 40
@@ -23,7 +23,8 @@ function useRun(trial: Trial | undefined): { readonly trial: Trial; readonly run
   useEffect(() => {
     if (trial === undefined) return
     let isWanted = true
-    const run = recorded.get(trial) ?? recordRun(trial, breathe)
+    // The reader is waiting for the opening, so nothing may interrupt its recording.
+    const run = recorded.get(trial) ?? recordRun(trial, trial === OPENING ? null : breathe)
     recorded.set(trial, run)
     run.then((run) => isWanted && setFound({ trial, run }), setFound)
     return () => {

@@ -7,7 +7,7 @@ import { figuresAt, type LaneRecord } from '../../race/record.ts'
 import { Choices } from './choices.tsx'
 import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.ts'
 
-/** At this speed, a message of 10 ms travels for a tenth of a second. */
+/** The speed of playback. A message of 10 ms travels for a tenth of a second. */
 const SPEED = 1 / 10
 /** A server's bar shows how busy it was during this time. */
 const BUSY_WINDOW_MS = 150
