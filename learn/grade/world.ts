@@ -271,7 +271,7 @@ export class World {
     // The checker's message identifies operations by their start and end times, which a student would mistake
     // for step numbers. Replace the times with request ids.
     const named = reason?.replace(
-      /\(process \w+, \D*(\d+)[^)]*\)/g,
+      /\(process [^,]+, \D*(\d+)[^)]*\)/g,
       (_, call) => `(#${this.clients.requests.find((request) => request.call === Number(call))?.id})`,
     )
     this.record.violate('linearizable', named ?? 'no order explains the answers', verdict)
