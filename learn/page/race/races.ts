@@ -78,7 +78,7 @@ export const RACES: readonly RaceScenario[] = [
     ),
     stop(
       RACE_MS,
-      'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take nearly twice as long. A slow leader slows Raft, too.',
+      'If a follower is slow, Raft wins: its writes still take about 55 ms, and all others take nearly twice as long as before. A slow leader slows Raft, too.',
       'raft-lease',
     ),
   ]),

@@ -116,7 +116,7 @@ const Reads = () => (
       <h2>The wrong answer</h2>
       <p>
         The three servers should behave like a single one: after a write is done, or after anybody has read
-        its value, nobody may get the older value again. This promise is called <em>linearizability</em>.
+        its value, no later read may return the older value. This promise is called <em>linearizability</em>.
       </p>
       <p>
         Could a server skip the question to the tail? It has two values to choose from, the{' '}
@@ -163,7 +163,7 @@ const Quorum = () => (
   <section>
     <h2>Against a quorum</h2>
     <p>
-      Most replicated stores use a <em>quorum</em> instead, for example by a set of rules (a protocol) called
+      Many replicated stores use a <em>quorum</em> instead, for example by a set of rules (a protocol) called
       Raft. One server, the <em>leader</em>, sends each <Write>write</Write> to its <em>followers</em>, and
       waits only for a majority: two servers of three, itself included. That is safe, because any two
       majorities share a server. Usually the leader also answers all <Read>reads</Read>. Both protocols get
@@ -172,7 +172,7 @@ const Quorum = () => (
     <LoadFigure loads={AGAINST_A_QUORUM} />
     <p>
       So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
-      share its reads, too, but then its followers have to ask the leader for every read.{' '}
+      share its reads, too, but then its followers have to ask the leader before they answer.{' '}
       <a href="#15/reads">The full race</a> shows that.
     </p>
   </section>
