@@ -208,9 +208,9 @@ describe('what the chapters say that will be seen', () => {
   })
 
   test('15: a slow member slows every write; more members, more hops', async () => {
-    const [slow = 0] = (await run(scenarioOf(15, 'slow-member'))).tookMs('put x=2')
-    const [three = 0] = (await run(scenarioOf(15, 'three'))).tookMs('put x=2')
-    const [five = 0] = (await run(scenarioOf(15, 'five'))).tookMs('put x=2')
+    const [slow = 0] = (await run(scenarioOf(15, 'slow-member'))).tookMs('put x=B')
+    const [three = 0] = (await run(scenarioOf(15, 'three'))).tookMs('put x=B')
+    const [five = 0] = (await run(scenarioOf(15, 'five'))).tookMs('put x=B')
     expect(three).toBeGreaterThan(100)
     expect(three).toBeLessThan(170)
     expect(five).toBeGreaterThan(160)

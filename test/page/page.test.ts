@@ -146,7 +146,7 @@ describe('messages', () => {
     const page = await goTo('#board')
     await act(page, put('1'))
     await step(page, 2)
-    await page.getByRole('heading', { name: 'Catenary' }).click()
+    await page.getByRole('link', { name: 'Catenary' }).focus()
     for (let i = 0; i < 80; i++) {
       await page.keyboard.press('Tab')
       if (await page.evaluate<boolean>("document.activeElement.matches('.messages .dot')")) break
@@ -251,7 +251,7 @@ const OPEN_ALL = `(async (chapters) => {
 })`
 
 test('every chapter opens, with a scenario of each kind that it has', async () => {
-  const page = await goTo('#')
+  const page = await goTo('#board')
   const chapters = CHAPTERS.map(({ id, number, scenarios }) => ({
     id,
     number,
