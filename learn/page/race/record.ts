@@ -130,13 +130,17 @@ function latencyOf(answers: Answer[]): Latency {
   }
 }
 
-/** Returns the fraction of the last second that a replica spent on each kind of message. */
-export function busyAt(record: LaneRecord, at: { replica: number; nowMs: number }): Record<Purpose, number> {
+/** Returns the fraction of the last `windowMs` that a replica spent on each kind of message. */
+export function busyAt(
+  record: LaneRecord,
+  at: { replica: number; nowMs: number },
+  windowMs = BUSY_WINDOW_MS,
+): Record<Purpose, number> {
   const busy = { read: 0, write: 0, other: 0 }
   for (const { replica, purpose, fromMs, untilMs } of record.work) {
     if (replica !== at.replica) continue
-    const ms = Math.min(untilMs, at.nowMs) - Math.max(fromMs, at.nowMs - BUSY_WINDOW_MS)
-    if (ms > 0) busy[purpose] += ms / BUSY_WINDOW_MS
+    const ms = Math.min(untilMs, at.nowMs) - Math.max(fromMs, at.nowMs - windowMs)
+    if (ms > 0) busy[purpose] += ms / windowMs
   }
   return busy
 }

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { type Load, SHOWN_MS } from '../../essay/races.ts'
 import { PROTOCOLS } from '../../race/conditions.ts'
 import { Lane } from '../../race/lane.ts'
-import { figuresAt, type LaneRecord } from '../../race/record.ts'
+import { busyAt, figuresAt, type LaneRecord } from '../../race/record.ts'
 import { Choices } from './choices.tsx'
 import { breathe, prefersStillness, useFrames, useInSight } from './use-frames.ts'
 
@@ -151,10 +151,7 @@ function LaneDrawing({ title, roles, slow, lane, shows, nowMs }: LaneDrawingProp
   )
 }
 
-function busyShare({ work }: LaneRecord, at: { readonly replica: number; readonly nowMs: number }): number {
-  let busyMs = 0
-  for (const { replica, fromMs, untilMs } of work)
-    if (replica === at.replica)
-      busyMs += Math.max(0, Math.min(untilMs, at.nowMs) - Math.max(fromMs, at.nowMs - BUSY_WINDOW_MS))
-  return Math.min(1, busyMs / BUSY_WINDOW_MS)
+function busyShare(record: LaneRecord, at: { readonly replica: number; readonly nowMs: number }): number {
+  const { read, write, other } = busyAt(record, at, BUSY_WINDOW_MS)
+  return Math.min(1, read + write + other)
 }
