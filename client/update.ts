@@ -35,7 +35,7 @@ export class Updates {
   readonly #store: Store
   readonly #timers: Timers
   /**
-   * For each key, resolves when all updates that have begun are over. The updates of one key run one after
+   * A promise for each key, which resolves when its updates so far are over. These updates run one after
    * the other. Otherwise n concurrent updates of this client would defeat each other, and need n² attempts.
    */
   readonly #queues = new Map<Key, Promise<unknown>>()

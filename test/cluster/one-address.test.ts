@@ -55,7 +55,7 @@ test('an admin uses the coordinators and the http ports with no option', async (
   expect(JSON.parse(await output(`backup ${inDirectory('all.backup')} --json`)).znodes).toBeGreaterThan(0)
 })
 
-test('an ordinary user, a stranger and a forged ticket stay out of the tree', async () => {
+test('an ordinary user, an unauthenticated client and a forged ticket stay out of the tree', async () => {
   const [ann, named] = await Promise.all([
     run(`znode get /catenary/users/root --url ${urlOf('ann:anns')}`),
     // The profile's login does not go to an address that a flag names.
