@@ -139,6 +139,19 @@ test('the scan of a master follows its slots, or says that it cannot', async () 
   ])
 })
 
+test('RANDOMKEY tells its client to try again if slots leave the master while it runs', async () => {
+  const { store } = cluster.node('n1').listeners.cluster
+  const read = store.read.bind(store)
+  // Delay the command's first read until some slots of c0 have moved to c1, which n1 is not in.
+  store.read = (...args) => {
+    store.read = read
+    void cluster.move('c0', 'c1', [[0, 4000]]).then(() => read(...args))
+  }
+  const wire = await cluster.connect('n1', 'cluster')
+  expect(await wire.ask('RANDOMKEY')).toBe('-TRYAGAIN some slots have just left this server\r\n')
+  expect(KEYS).toContain(wordsOf(await wire.ask('RANDOMKEY'))[0])
+})
+
 test('a cursor of another shard is refused, and works once the server leads that chain', async () => {
   const [first, second] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
   const [cursor = '', ...shown] = wordsOf(await first.ask('SCAN', '0'))

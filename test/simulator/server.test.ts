@@ -1,4 +1,6 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { asServerId } from '../../protocol/ids.ts'
+import { registrationFromJson, serverPath } from '../../runtime/cluster-znodes.ts'
 import { SimCluster } from '../../sim/cluster.ts'
 import type { ClusterShape } from '../../sim/cluster-shape.ts'
 import { checkStore, finish } from '../../sim/finish.ts'
@@ -128,6 +130,32 @@ describe('a chain of simulated servers', () => {
     cluster.server('n1').stop()
     expect(await cluster.until(() => cluster.members().length === 2, 1)).toBe(true)
     expect(await cluster.until(() => !cluster.server('n1').process.alive, 1)).toBe(true)
+    await expectWell(cluster)
+  })
+})
+
+describe('what servers do because coordinators may be restored from an old copy', () => {
+  test('a spare registers the newest epoch that it has seen, although it holds no data', async () => {
+    const cluster = await begun(10)
+    cluster.addServer().boot()
+    await cluster.seconds(3)
+    const data = cluster.coordinators[0]?.tree?.nodes.get(serverPath('n4'))?.data
+    const registration = registrationFromJson(new TextDecoder().decode(data ?? undefined))
+    expect(registration?.holds).toEqual({})
+    expect(registration?.seen).toEqual({ c0: cluster.config('c0')?.epoch })
+  })
+
+  test('a server that was never announced is looked up when it sends a message, and can join', async () => {
+    const cluster = await begun(11)
+    const missed = cluster.servers.map(
+      ({ server }) => server && vi.spyOn(server, 'learnServer').mockImplementation(() => {}),
+    )
+    cluster.addServer().boot()
+    await cluster.seconds(3)
+    for (const spy of missed) spy?.mockRestore()
+    expect(cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))).toHaveLength(1)
+    cluster.operator.scale(4)
+    expect(await cluster.until(() => cluster.members().length === 4, 10)).toBe(true)
     await expectWell(cluster)
   })
 })

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { asChainId, asEpoch } from '../../../protocol/ids.ts'
 import { registrationFromJson } from '../../../runtime/cluster-znodes.ts'
 import { ControlWorld } from './control-world.ts'
 
@@ -10,8 +11,8 @@ const incarnationIn = (world: ControlWorld): number => {
   return text === null ? 0 : (registrationFromJson(text)?.incarnation ?? 0)
 }
 
-describe('a renewal that arrives late', () => {
-  // A coordinator with a slow link to the leader delays a server's lease renewal. The server is killed,
+describe('a write of a registration that arrives late', () => {
+  // A coordinator with a slow link to the leader delays a server's write. The server is killed,
   // restarts, and connects to another coordinator.
   test('names no incarnation that is over', async () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
@@ -22,6 +23,8 @@ describe('a renewal that arrives late', () => {
       const leader = await world.elected()
       const follower = world.members.find((name) => name !== leader) ?? ''
       world.network.slow(follower, leader, 6_000)
+      // An idle server does not write its registration, so give it something new to say.
+      server.holds = { [asChainId('c0')]: { epoch: asEpoch(1), last: 2, commit: 2 } }
       await world.seconds(0.2 + (seed % 10) / 10)
       const first = incarnationIn(world)
       expect(first, `seed ${seed}`).toBeGreaterThan(0)
