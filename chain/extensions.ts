@@ -7,8 +7,8 @@
  */
 
 import { hasMoves } from '../protocol/chain-config.ts'
-import type { Failure } from '../protocol/commands.ts'
-import { asSeq, asSessionId } from '../protocol/ids.ts'
+import { type Failure, isExpired } from '../protocol/commands.ts'
+import { asSessionId } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
 import { allowBackgroundWork, restartBackgroundWork, workInBackground } from './background/background.ts'
 import { newBackground } from './background/background-state.ts'
@@ -32,10 +32,17 @@ import {
   tendVerdicts,
 } from './expiry/expiry-reads.ts'
 import type { Hooks } from './hooks.ts'
-import { beginLeaving, holdBack, holdsWritesBack, isOvertaken, tendParked } from './leaving/leaving.ts'
+import {
+  beginLeaving,
+  holdBack,
+  holdsWritesBack,
+  isOvertaken,
+  reportLeft,
+  tendParked,
+} from './leaving/leaving.ts'
 import { releaseParked, releaseUnlessEarly, takeEarly, takeUp } from './parking/parked.ts'
-import { HeadContext, isWriteDiscarded } from './programs/head-context.ts'
 import { answerProgram } from './programs/program-reads.ts'
+import { isWriteDiscarded, runProgram } from './programs/program-writes.ts'
 import { noPrograms, type ProgramRunner } from './programs/programs.ts'
 import { failReads, onRead } from './read-path.ts'
 import { answerScan } from './scans/strong-scan.ts'
@@ -44,7 +51,7 @@ import { refuseResult, refuseSession } from './sessions/quotas.ts'
 import { newClientSessions } from './sessions/session-state.ts'
 import { refuseOutOfOrder } from './sessions/write-order.ts'
 import { refusedForSlots, versionToRead } from './slots/slot-owner.ts'
-import { updateProgress } from './slots/slot-progress.ts'
+import { updateProgress, withMoveProgress } from './slots/slot-progress.ts'
 import { askIfUnwritten, onSlotsQuery, onSlotsUnwritten, sendSlotsQuery } from './slots/slot-reads.ts'
 import { keepSlots, onSlotsFlushed } from './slots/slot-report.ts'
 import { answerHeldRequest, giveUpOnOrder, onSlotsRequest } from './slots/slot-source.ts'
@@ -52,7 +59,6 @@ import { copiedUpTo, newSlotWork } from './slots/slot-state.ts'
 import { askForSlots, onSlotsPage, sweepSlots, sweepWhileIdle } from './slots/slot-target.ts'
 import { newestShift, resetCleanShift } from './slots/version-clock.ts'
 import { type CoreOptions, isListed, newReplica, type Replica } from './state.ts'
-import { sendReport } from './status/report.ts'
 import { passesFence } from './step.ts'
 import { giveUpBehindReads, onWeakRead, releaseBehindReads } from './weak-reads/weak-reads.ts'
 
@@ -82,7 +88,7 @@ export function createReplica(options: ReplicaOptions): Replica {
   })
 }
 
-const HOOKS: Hooks<Replica, HeadContext> = {
+const HOOKS: Hooks<Replica> = {
   // Hooks of the write path.
 
   admitWrite(replica, write, out) {
@@ -97,18 +103,20 @@ const HOOKS: Hooks<Replica, HeadContext> = {
     return !isRefused(write, refuseOutOfOrder(replica, identity), out)
   },
 
-  // Rule: programs-see-the-clean-store
-  contextOf: (replica, write) =>
-    new HeadContext(replica, asSeq(replica.log.last + 1), write.identity !== null),
+  versionShift: newestShift,
+
+  admitVersion: (replica, newest) => !isExpired(newest, replica.wallMs),
+
+  runProgram,
 
   admitOutcome(replica, write, { writes, result }, context, out) {
     const { identity, owner, command } = write
-    if (isWriteDiscarded(replica, write, context.undeclared?.all ?? null, out)) return null
+    if (isWriteDiscarded(replica, write, context.usedKeys, out)) return null
     if (identity !== null && isRefused(write, refuseResult(replica, owner, identity, result), out))
       return null
     return {
       origin: originOfWrite(write, result),
-      writes: withExpiredKeys(writes, context),
+      writes: withExpiredKeys(writes, context.hiddenKeys, replica.wallMs),
       sessions: command.type === 'open-session' ? openingOf(owner) : null,
     }
   },
@@ -260,8 +268,13 @@ const HOOKS: Hooks<Replica, HeadContext> = {
       keepSlots(replica, out)
       askIfUnwritten(replica, out)
     }
-    sendReport(replica, out)
   },
+
+  // Hooks for the report to the manager.
+
+  beforeReport: reportLeft,
+
+  extendReport: withMoveProgress,
 
   // Hooks for changes of the chain's configuration.
 

@@ -1,13 +1,14 @@
 /**
- * The points at which the core calls its extensions. The core alone is CRAQ. When you read it, assume that
- * every `admit` hook accepts the request, and that every other hook does nothing, or only what is stated
- * here. `extensions.ts` has the only implementation.
+ * The points at which the core calls its extensions. The core alone is CRAQ. When you read it, assume the
+ * hooks of `plain-hooks.ts`: every `admit` hook accepts the request, and the others add nothing.
+ * `extensions.ts` has the hooks that servers use.
  */
 
 import type { ChainConfig } from '../protocol/chain-config.ts'
-import type { ReadResult } from '../protocol/commands.ts'
+import type { ReplicaReport } from '../protocol/cluster.ts'
+import type { Call, ReadCommand, ReadResult, Versioned } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
-import type { Epoch, Seq, ServerId } from '../protocol/ids.ts'
+import type { Epoch, Key, Seq, ServerId } from '../protocol/ids.ts'
 import type { EvaluationContext, Outcome } from './commands/evaluate.ts'
 import type {
   Answerable,
@@ -24,6 +25,14 @@ export type Change = Omit<Entry, 'epoch' | 'seq'>
 
 export type Values = Extract<ReadResult, { type: 'values' }>
 
+/** The state that the head evaluates one write against, with notes for `admitOutcome`. */
+export interface WriteContext extends EvaluationContext {
+  /** The keys that the write has read and that `admitVersion` has hidden, or null if there are none. */
+  readonly hiddenKeys: readonly Key[] | null
+  /** All keys that a program has used, or null if it has declared them all. `runProgram` sets it. */
+  usedKeys: Extract<ReadCommand, { type: 'get' }> | null
+}
+
 /** A replica's previous configuration, and whether the replica was the head in it. */
 export interface Previous {
   readonly config: ChainConfig | null
@@ -36,12 +45,16 @@ export interface Previous {
  *
  * `Replica` is a type parameter only because `state.ts` imports this file.
  */
-export interface Hooks<Replica, Context extends EvaluationContext = EvaluationContext> {
+export interface Hooks<Replica> {
   // Writes.
   /** Decides whether the head evaluates a write now. */
   admitWrite(replica: Replica, write: ClientWrite, out: Outbox): boolean
-  /** Returns the state that the write sees: the newest version of each key, as `newestOf` finds it. */
-  contextOf(replica: Replica, write: ClientWrite): Context
+  /** Returns what is added to the next entry's seq to give the version of its keys. Without extensions, 0. */
+  versionShift(replica: Replica): number
+  /** Decides whether a write sees this newest version of a key. If not, the key counts as absent. */
+  admitVersion(replica: Replica, newest: Versioned): boolean
+  /** Runs a program, such as a batch of Redis commands. @returns its writes and its reply. */
+  runProgram(replica: Replica, call: Call, context: WriteContext): ReturnType<EvaluationContext['call']>
   /**
    * Decides whether an evaluated write is appended to the log. @returns the change to append, with the
    * outcome's writes.
@@ -50,7 +63,7 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
     replica: Replica,
     write: ClientWrite,
     outcome: Outcome,
-    context: Context,
+    context: WriteContext,
     out: Outbox,
   ): Change | null
   /** Returns the head's next entry: the change with its epoch and seq. */
@@ -115,6 +128,12 @@ export interface Hooks<Replica, Context extends EvaluationContext = EvaluationCo
    */
   beforeFlush(replica: Replica, out: Outbox): void
   afterFlush(replica: Replica, out: Outbox): void
+
+  // Reports to the manager.
+  /** Called before the report is made. An extension may set `reportState` here. */
+  beforeReport(replica: Replica): void
+  /** Returns the report, with the fields that extensions add to it. */
+  extendReport(replica: Replica, report: ReplicaReport): ReplicaReport
 
   // Configurations.
   /**

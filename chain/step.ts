@@ -41,6 +41,7 @@ import {
 import { onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotAck, pumpSnapshot } from './recovery/snapshot-outgoing.ts'
 import { forgetUnreadable, noteUnreadable } from './recovery/unreadable.ts'
+import { sendReport } from './report.ts'
 import { isListed, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
@@ -149,6 +150,7 @@ function flush(replica: Replica, out: Outbox): void {
   passBarriers(replica, out) // the head may just have queued its own barrier
   sendAck(replica, out)
   replica.hooks.afterFlush(replica, out)
+  sendReport(replica, out)
 }
 
 /** Handles timeouts: it retries requests, and detects silent neighbours. */

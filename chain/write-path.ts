@@ -7,15 +7,16 @@
  * without writes. Its reply depends on the versions that it read. So the reply may be sent only if those
  * versions have committed and this replica is still the head. The commit of the empty entry proves both.
  */
-import type { Failure, Versioned, WriteCommand } from '../protocol/commands.ts'
+import type { Call, Failure, Versioned, WriteCommand } from '../protocol/commands.ts'
 import { resultBytes } from '../protocol/entry.ts'
-import { asSeq, type Key, type Seq } from '../protocol/ids.ts'
+import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { evaluate } from './commands/evaluate.ts'
 import { failure, refuseWriteFields } from './commands/refusals.ts'
 import { takeEntry } from './commit.ts'
 import type { ClientWrite, Outbox } from './events.ts'
-import type { Change } from './hooks.ts'
+import type { Change, WriteContext } from './hooks.ts'
+import type { ChainLimits } from './limits.ts'
 import { versionedOf } from './log.ts'
 import { isHead, type Replica, type Waiter } from './state.ts'
 
@@ -25,8 +26,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   if (refusal !== null) return out.reply(write.request, refusal)
   if (!hooks.admitWrite(replica, write, out)) return
 
-  // The context provides the newest version of each key, dirty or not: see `newestOf`.
-  const context = hooks.contextOf(replica, write)
+  const context = new HeadContext(replica, write)
   const outcome = evaluate(write.command, context)
   const change = hooks.admitOutcome(replica, write, outcome, context, out)
   if (change === null) return
@@ -57,6 +57,45 @@ function refuseWrite(replica: Replica, command: WriteCommand): Failure | null {
     )
   }
   return refuseWriteFields(command, limits)
+}
+
+/** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
+class HeadContext implements WriteContext {
+  readonly session: Seq
+  readonly seq: Seq
+  readonly keepsResult: boolean
+  hiddenKeys: Key[] | null = null
+  usedKeys: WriteContext['usedKeys'] = null
+  readonly #replica: Replica
+
+  constructor(replica: Replica, write: ClientWrite) {
+    const nextSeq = asSeq(replica.log.last + 1)
+    this.#replica = replica
+    this.session = nextSeq
+    this.seq = asSeq(nextSeq + replica.hooks.versionShift(replica))
+    this.keepsResult = write.identity !== null
+  }
+
+  get wallMs(): Millis {
+    return this.#replica.wallMs
+  }
+
+  get limits(): ChainLimits {
+    return this.#replica.limits
+  }
+
+  newest(key: Key): Versioned | null {
+    const replica = this.#replica
+    const newest = newestOf(replica, key)
+    if (newest === null || replica.hooks.admitVersion(replica, newest)) return newest
+    this.hiddenKeys ??= []
+    this.hiddenKeys.push(key)
+    return null
+  }
+
+  call(call: Call) {
+    return this.#replica.hooks.runProgram(this.#replica, call, this)
+  }
 }
 
 /** Returns the newest version of a key, dirty or not, or null if the key is absent or deleted. */

@@ -98,7 +98,8 @@ export function rewindExpiry(expiry: KeyExpiry, { writes, copied }: Entry): void
  */
 export function withExpiredKeys(
   writes: readonly Write[],
-  { expired, wallMs }: { readonly expired: readonly Key[] | null; readonly wallMs: Millis },
+  expired: readonly Key[] | null,
+  wallMs: Millis,
 ): readonly Write[] {
   if (expired === null) return writes
   const written = new Set(writes.map((write) => write.key))

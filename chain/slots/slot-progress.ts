@@ -6,6 +6,7 @@
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import { isHead, type Replica } from '../state.ts'
 import { STATE_KEY, slotStateOf } from './slot-records.ts'
+import { tookOf } from './slot-report.ts'
 
 /** Counts one step that has brought the copy of slots to this chain nearer to its end. */
 export function countStep({ config, chain, slots, nowMs }: Replica): void {
@@ -30,15 +31,29 @@ export function updateProgress({ slots, store, limits, nowMs }: Replica): void {
   progress.reportedAt = nowMs
 }
 
+/** Adds this replica's progress in a move of slots to its report, if it has any. */
+export function withMoveProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
+  const took = tookOf(replica)
+  const copied = copiedOf(replica)
+  const caughtUp = caughtUpOf(replica)
+  if (took === undefined && copied === undefined && caughtUp === undefined) return report
+  return {
+    ...report,
+    ...(took !== undefined && { took }),
+    ...(copied !== undefined && { copied }),
+    ...(caughtUp !== undefined && { caughtUp }),
+  }
+}
+
 /** Returns the progress that the target's head reports. Any other replica reports none. */
-export function copiedOf(replica: Replica): ReplicaReport['copied'] {
+function copiedOf(replica: Replica): ReplicaReport['copied'] {
   const { progress } = replica.slots
   if (progress === null || progress.move !== replica.config?.moving?.number) return undefined
   return isHead(replica) ? progress.report : undefined
 }
 
 /** Returns the number of the move for which the source's head awaits the order to give the slots up. */
-export function caughtUpOf(replica: Replica): ReplicaReport['caughtUp'] {
+function caughtUpOf(replica: Replica): ReplicaReport['caughtUp'] {
   const { caughtUp } = replica.slots
   if (caughtUp === null || caughtUp.move !== replica.config?.moving?.number) return undefined
   return isHead(replica) ? caughtUp.move : undefined

@@ -1,7 +1,7 @@
 /** The rules of a chain, its members and its manager, and how to disable each. */
 
 import type { ClientWrite, WaitingRead } from '../../chain/events.ts'
-import type { HeadContext } from '../../chain/programs/head-context.ts'
+import type { ProgramState } from '../../chain/programs/programs.ts'
 import { durableOf, type Replica } from '../../chain/state.ts'
 import type { ChainCase, Change } from '../../coordinator/manager/chain-case.ts'
 import type { moveHead } from '../../coordinator/manager/shape-rules.ts'
@@ -239,17 +239,11 @@ function joiningTheQuery(wait: () => void, { query, waitingReads }: Replica): vo
   if (query !== null) (query.reads as WaitingRead[]).push(...waitingReads.splice(-1))
 }
 
-function withCleanStoreForPrograms(
-  contextOf: (replica: Replica, write: ClientWrite) => HeadContext,
-  replica: Replica,
-  write: ClientWrite,
-): HeadContext {
-  const context = contextOf(replica, write)
-  if (write.command.type === 'call') {
-    context.newest = (key: Key) => replica.store.get(key)
-    context.newestFrom = () => []
-  }
-  return context
+function withCleanStoreForPrograms(newRun: () => ProgramState, replica: Replica): ProgramState {
+  const run = newRun()
+  run.newest = (key: Key) => replica.store.get(key)
+  run.newestFrom = () => []
+  return run
 }
 
 function withCleanVersions(view: () => object, replica: Replica): object {

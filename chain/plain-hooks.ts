@@ -1,0 +1,48 @@
+/**
+ * The hooks of a replica that has no extensions. With them, the core is CRAQ and nothing more. Servers use
+ * the hooks in `extensions.ts`. The scenarios in test/chain/scenarios/core give the same output on both.
+ */
+import { asSeq } from '../protocol/ids.ts'
+import type { Hooks } from './hooks.ts'
+import type { Replica } from './state.ts'
+
+const doNothing = () => {}
+
+export const PLAIN_HOOKS: Hooks<Replica> = {
+  admitWrite: () => true,
+  versionShift: () => 0,
+  admitVersion: () => true,
+  runProgram: () => ({ writes: [], reply: new Uint8Array(0) }),
+  admitOutcome: (_replica, _write, { writes }) => ({ origin: null, writes, sessions: null }),
+  entryOf: (_replica, epoch, seq, change) => ({ epoch, seq, ...change }),
+
+  onEntry: doNothing,
+  durableBound: () => asSeq(Number.MAX_SAFE_INTEGER),
+  onCommit: doNothing,
+  neededAfter: () => null,
+  onLogReplaced: doNothing,
+
+  admitRead: () => true,
+  admitCleanRead: (replica) => replica.log.commit.seq,
+  admitAnswer: (_replica, _read, answer) => answer,
+  answerOtherRead: doNothing,
+  waitingCount: () => 0,
+  abandonReads: doNothing,
+
+  onEvent: doNothing,
+  onMessage: doNothing,
+  onFenced: doNothing,
+  beforeTick: doNothing,
+  afterTick: doNothing,
+  beforeFlush: doNothing,
+  afterFlush: doNothing,
+
+  beforeReport: doNothing,
+  extendReport: (_replica, report) => report,
+
+  isOvertaken: () => false,
+  onConfig: doNothing,
+  afterConfig: doNothing,
+  beforeLeave: doNothing,
+  afterLeave: doNothing,
+}

@@ -1,0 +1,34 @@
+/**
+ * The manager changes a chain's configuration by what the replicas report: that a joiner has caught up, that
+ * a new member serves, or that a neighbour is silent.
+ */
+import type { ReplicaReport } from '../protocol/cluster.ts'
+import type { Outbox } from './events.ts'
+import { isListed, type Replica } from './state.ts'
+
+/** Sends the replica's report to the manager, if it has changed. */
+export function sendReport(replica: Replica, out: Outbox): void {
+  const { config, lastReport, hooks } = replica
+  if (config === null || !isListed(replica)) return
+  hooks.beforeReport(replica)
+  const report = hooks.extendReport(replica, {
+    server: replica.self,
+    incarnation: replica.incarnation,
+    epoch: config.epoch,
+    state: replica.reportState,
+    suspects: replica.suspects,
+  })
+  if (lastReport !== null && isSameReport(lastReport, report)) return
+  replica.lastReport = report
+  out.report(report)
+}
+
+const isSameReport = (a: ReplicaReport, b: ReplicaReport): boolean =>
+  a.epoch === b.epoch &&
+  a.state === b.state &&
+  a.suspects === b.suspects &&
+  // Only `extendReport` sets the other fields.
+  a.copied?.steps === b.copied?.steps &&
+  a.caughtUp === b.caughtUp &&
+  a.took?.move === b.took?.move &&
+  a.took?.epoch === b.took?.epoch
