@@ -58,6 +58,14 @@ export class ChainSession<Request> {
   }
 
   /**
+   * Whether a write that asks for a request number now must wait in `queue`: the session is not open, other
+   * writes wait already, or no number is free.
+   */
+  get mustQueue(): boolean {
+    return this.id === null || this.queue.length > 0 || !this.hasRoom
+  }
+
+  /**
    * Whether this unanswered write will soon block all new writes. A session may use only `#windowMax` request
    * numbers above its lowest unanswered one. The method returns true if over half of these numbers are used,
    * and many later writes have already been answered.

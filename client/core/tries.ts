@@ -142,38 +142,35 @@ function dispatchRead(
   send(state, request, server, out)
 }
 
+/**
+ * Sends a write to the head of its chain. The write first gets a request number in the client's session, by
+ * which the head recognises a retry. It must not overtake the writes that are ordered before it
+ * (`write-order.ts`). A write that has to wait at one of these steps is dispatched again later.
+ */
 function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox): void {
   const { chain, session } = request
   const route = chain === null ? null : state.routing.route(chain)
   if (route === null || session === null || chain === null)
     return wait(state, request, { refresh: true }, out)
+
+  // 1. Give up a number that has become too low. If an attempt with that number may have been applied, a new
+  //    number could apply the write twice. Then only ask the chain what became of that attempt.
+  if (hasOutdatedNumber(request, session)) {
+    if (mayHaveHappened(request)) request.settles = true
+    else dropIdentity(state, request)
+  }
+
+  // 2. Take a number, after the earlier writes have taken theirs.
   if (needsNumber(state, request, session)) {
     if (!allBefore(request, getsNumberFirst)) return hold(state, request)
-    if (session.id === null || session.queue.length > 0 || !session.hasRoom) {
-      request.wakeAtMs = request.deadlineMs
-      request.phase = 'queued'
-      state.waiting.add(request)
-      session.queue.push(request)
-      if (session.id === null) openSession(state, { session, chain, deadlineMs: request.deadlineMs }, out)
-      return
-    }
-    request.sessionId = session.id
-    request.requestNumber = session.takeNumber()
+    if (session.mustQueue) return queueForNumber(state, request, session, chain, out)
+    assignNumber(request, session)
   }
-  if (request.requestNumber !== null && !request.settles) {
-    // A session numbers its writes, and this write needs a new number in two cases:
-    // - An earlier write that must be applied first needs a new number too. This write's number must be
-    //   higher than that one.
-    // - This write has waited so long that it would soon block all new writes. A session may use only a
-    //   limited range of numbers above its lowest unanswered one.
-    if (!allBefore(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)) {
-      if (!mayHaveHappened(request)) {
-        dropIdentity(state, request)
-        return dispatchWrite(state, request, out)
-      }
-      request.settles = true
-    } else if (!allBefore(request, isOnItsWay)) return hold(state, request)
-  }
+
+  // 3. Wait until the earlier writes are in flight, or the head would refuse this one.
+  if (namesEarlierWrites(request) && !allBefore(request, isOnItsWay)) return hold(state, request)
+
+  // 4. Send the write, and let the writes behind it follow.
   const server = route.isLeaderless ? chooseWriter(state, request, route, out) : route.head
   if (server === null) return wait(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
@@ -182,17 +179,20 @@ function dispatchWrite(state: ClientState, request: Request, out: ClientOutbox):
 }
 
 /**
- * Runs after each event, and dispatches the waiting writes that may now be able to proceed. Sending one write
- * may unblock the next, thousands in a row, so this uses a loop instead of recursion.
+ * Whether the next attempt names the writes that the head must execute before it. An attempt without a
+ * request number cannot do so, and a `settle` command does not need to.
  */
-export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
-  const { released, draining } = state
-  while (released.length > 0 || draining.length > 0) {
-    const request = released.pop()
-    const session = request === undefined ? draining.pop() : undefined
-    if (request?.phase === 'held' && state.waiting.has(request)) dispatch(state, request, out)
-    if (session !== undefined) drainQueue(state, session, out)
-  }
+const namesEarlierWrites = (request: Request): boolean => request.requestNumber !== null && !request.settles
+
+/**
+ * Whether a write has a request number, but needs a higher one. That happens in two cases:
+ * - An earlier write, which must be applied first, has lost its number or has got a higher one.
+ * - The write has waited so long that it would soon block all new writes. A session may use only a limited
+ *   range of numbers above its lowest unanswered one.
+ */
+function hasOutdatedNumber(request: Request, session: ChainSession<Request>): boolean {
+  if (request.requestNumber === null || request.settles) return false
+  return !allBefore(request, isNumberedBefore) || session.isHeldUpBy(request.requestNumber)
 }
 
 /**
@@ -210,6 +210,26 @@ const onlyReads = ({ operation }: Request): boolean =>
   operation.type === 'write' &&
   operation.command.type === 'transaction' &&
   operation.command.writes.length === 0
+
+function assignNumber(request: Request, session: ChainSession<Request>): void {
+  request.sessionId = session.id
+  request.requestNumber = session.takeNumber()
+}
+
+/** Lets a write wait until `drainQueue` gives it a request number. Opens the session if it is not open. */
+function queueForNumber(
+  state: ClientState,
+  request: Request,
+  session: ChainSession<Request>,
+  chain: ChainId,
+  out: ClientOutbox,
+): void {
+  request.wakeAtMs = request.deadlineMs
+  request.phase = 'queued'
+  state.waiting.add(request)
+  session.queue.push(request)
+  if (session.id === null) openSession(state, { session, chain, deadlineMs: request.deadlineMs }, out)
+}
 
 /**
  * Opens this client's session with a chain, by sending an internal request. The chain's queued writes wait
@@ -239,6 +259,20 @@ function openSession(
 }
 
 /**
+ * Runs after each event, and dispatches the waiting writes that may now be able to proceed. Sending one write
+ * may unblock the next, thousands in a row, so this uses a loop instead of recursion.
+ */
+export function dispatchReleased(state: ClientState, out: ClientOutbox): void {
+  const { released, draining } = state
+  while (released.length > 0 || draining.length > 0) {
+    const request = released.pop()
+    const session = request === undefined ? draining.pop() : undefined
+    if (request?.phase === 'held' && state.waiting.has(request)) dispatch(state, request, out)
+    if (session !== undefined) drainQueue(state, session, out)
+  }
+}
+
+/**
  * Gives request numbers to the session's queued writes and sends them, for as long as the session has free
  * numbers.
  */
@@ -246,8 +280,7 @@ function drainQueue(state: ClientState, session: ChainSession<Request>, out: Cli
   while (session.id !== null && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
     if (request === undefined || !state.waiting.has(request)) continue // the write has failed meanwhile
-    request.sessionId = session.id
-    request.requestNumber = session.takeNumber()
+    assignNumber(request, session)
     dispatch(state, request, out)
   }
 }
