@@ -3,11 +3,11 @@
 import { refuseKey } from '../chain/commands/refusals.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX, tooManyKeys } from '../protocol/limits.ts'
-import { ReplyError, wrongArity } from './reply-error.ts'
-import type { ReplyWriter } from './reply-writer.ts'
-import type { Args } from './request-reader.ts'
-import type { Scripts } from './scripts.ts'
-import type { Space } from './space.ts'
+import type { Space } from './programs/program-keyspace.ts'
+import type { Scripts } from './programs/script-cache.ts'
+import { ReplyError, wrongArity } from './resp/reply-error.ts'
+import type { ReplyWriter } from './resp/reply-writer.ts'
+import type { Args } from './resp/request-reader.ts'
 
 type Flag =
   | 'write'

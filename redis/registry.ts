@@ -26,10 +26,10 @@ import { SORTED_RANGE_COMMANDS } from './commands/sorted-ranges.ts'
 import { SORTED_SET_COMMANDS } from './commands/sorted-sets.ts'
 import { STRING_COMMANDS } from './commands/strings.ts'
 import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
-import { ReplyError } from './reply-error.ts'
-import type { Args } from './request-reader.ts'
-import type { SessionCommand } from './session.ts'
-import { LIMITS } from './settings.ts'
+import type { SessionCommand } from './connection/session.ts'
+import { LIMITS } from './listener/settings.ts'
+import { ReplyError } from './resp/reply-error.ts'
+import type { Args } from './resp/request-reader.ts'
 
 export const COMMANDS: ReadonlyMap<string, SessionCommand> = new Map(
   [

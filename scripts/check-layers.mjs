@@ -108,7 +108,7 @@ const PORTABLE_IN_NODE = ['sim/simulate.ts', 'sim/redis']
  * use. None of these files uses a clock, a socket or random numbers of Node.js.
  */
 const USES_NODE = {
-  'redis/sha1.ts': ['node:crypto'],
+  'redis/programs/sha1.ts': ['node:crypto'],
   'redis/lua/web-assembly.ts': ['node:fs', 'node:module', 'globalThis'],
   'sim/redis/settle-promises.ts': ['process'],
 }

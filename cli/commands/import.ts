@@ -1,5 +1,5 @@
 import type { Client } from '../../client/index.ts'
-import { DATABASES } from '../../redis/databases.ts'
+import { DATABASES } from '../../redis/keys/databases.ts'
 import { HEADER_BYTES, isRdb } from '../../redis/rdb/items.ts'
 import { toWhole, UsageError } from '../arguments.ts'
 import { command } from '../command.ts'

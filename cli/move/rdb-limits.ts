@@ -9,10 +9,10 @@ import {
 } from '../../protocol/collections.ts'
 import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { areaOf, DATABASES, inDatabase } from '../../redis/databases.ts'
+import { ID_BYTES_MAX } from '../../redis/collections/sorted/sorted-set.ts'
+import { areaOf, DATABASES, inDatabase } from '../../redis/keys/databases.ts'
 import type { RdbKey } from '../../redis/rdb/items.ts'
 import { FIELDS_EXPIRE, type RdbMember } from '../../redis/rdb/value-reader.ts'
-import { ID_BYTES_MAX } from '../../redis/sorted/sorted-set.ts'
 
 /**
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many

@@ -1,6 +1,6 @@
 /** Records as commands of Redis, in the form that `redis-cli --pipe` reads. Each character is one byte. */
 import { asKey } from '../../protocol/ids.ts'
-import { inDatabase } from '../../redis/databases.ts'
+import { inDatabase } from '../../redis/keys/databases.ts'
 import { commandsOf } from './commands.ts'
 import type { ImportRecord } from './record.ts'
 

@@ -3,12 +3,12 @@
  * store the users.
  */
 import { ANYBODY, type Grant, type Principal } from '../../protocol/access.ts'
+import { refusalOf } from '../access/permissions.ts'
 import { checkArity } from '../command.ts'
-import { int64 } from '../numbers.ts'
-import { refusalOf } from '../permissions.ts'
-import { ReplyError } from '../reply-error.ts'
-import { Args } from '../request-reader.ts'
-import type { RedisSession, Serve, SessionCommand } from '../session.ts'
+import type { RedisSession, Serve, SessionCommand } from '../connection/session.ts'
+import { int64 } from '../resp/numbers.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import { Args } from '../resp/request-reader.ts'
 import { CATEGORIES, categoriesOf } from './categories.ts'
 import { container, refusing, type Subcommands, sayNone } from './container.ts'
 

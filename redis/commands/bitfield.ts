@@ -1,10 +1,10 @@
 /** BITFIELD: integers of 1 to 64 bits at any bit offset in a value. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { int64, toInt64 } from '../numbers.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
-import { KEEP } from '../space.ts'
+import { KEEP } from '../programs/program-keyspace.ts'
+import { int64, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { bitAt } from './bits.ts'
 
 const EMPTY = new Uint8Array(0)

@@ -1,10 +1,10 @@
 /** Commands on the bits of a value. The first bit is the highest of the first byte, as in Redis. */
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { integer, toInt64 } from '../numbers.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
-import { KEEP, NEVER } from '../space.ts'
+import { KEEP, NEVER } from '../programs/program-keyspace.ts'
+import { integer, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 
 const EMPTY = new Uint8Array(0)
 /** Greatest offset of a bit that Redis allows. */

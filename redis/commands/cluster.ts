@@ -2,11 +2,17 @@
 import { asKey } from '../../protocol/ids.ts'
 import { SLOT_COUNT, type SlotRange, slotOf } from '../../protocol/slots.ts'
 import { checkArity } from '../command.ts'
-import { ReplyError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
-import { type Answer, needsCluster, type RedisSession, type Serve, type SessionCommand } from '../session.ts'
-import type { ClusterNode, Seat } from '../topology.ts'
+import {
+  type Answer,
+  needsCluster,
+  type RedisSession,
+  type Serve,
+  type SessionCommand,
+} from '../connection/session.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
+import type { ClusterNode, Seat } from '../routing/topology.ts'
 import { byName, refusing, type Subcommands, sayNone, sayZero } from './container.ts'
 import { linesOf } from './information.ts'
 import { keysInSlot } from './scanning.ts'

@@ -1,10 +1,10 @@
 /** COMMAND, by which clients learn about the commands of this server. */
 import { type Command, keysOf, takes } from '../command.ts'
-import { matchesGlob, patternAt } from '../glob.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import { Args } from '../request-reader.ts'
-import type { ListenerServices, RedisSession, Serve, SessionCommand } from '../session.ts'
+import type { ListenerServices, RedisSession, Serve, SessionCommand } from '../connection/session.ts'
+import { matchesGlob, patternAt } from '../keys/glob.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { Args } from '../resp/request-reader.ts'
 import { categoriesOf } from './categories.ts'
 import { byName, type Subcommands } from './container.ts'
 

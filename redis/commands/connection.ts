@@ -1,13 +1,7 @@
 /** Commands on the connection itself. */
 import { servingMembers } from '../../protocol/chain-config.ts'
-import { DEFAULT_USER } from '../access.ts'
-import { areaOf, DATABASES, inDatabase } from '../databases.ts'
-import { shownRoutes } from '../keyspace.ts'
-import { int64, integer, toInt64 } from '../numbers.ts'
-import { mayStaySubscribed } from '../permissions.ts'
-import { ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
+import { DEFAULT_USER } from '../access/logins.ts'
+import { mayStaySubscribed } from '../access/permissions.ts'
 import {
   type Answer,
   isReplica,
@@ -16,8 +10,14 @@ import {
   type RedisSession,
   type Serve,
   type SessionCommand,
-} from '../session.ts'
-import { REDIS_VERSION } from '../settings.ts'
+} from '../connection/session.ts'
+import { areaOf, DATABASES, inDatabase } from '../keys/databases.ts'
+import { shownRoutes } from '../keys/key-listing.ts'
+import { REDIS_VERSION } from '../listener/settings.ts'
+import { int64, integer, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, syntaxError, wrongArity } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { container, type Subcommands, sayOk, sayZero } from './container.ts'
 import { redirectOf, TRACKING } from './tracking.ts'
 

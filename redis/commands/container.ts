@@ -1,8 +1,8 @@
 /** Commands that consist of subcommands. */
 import { checkArity } from '../command.ts'
-import { ReplyError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import type { Serve } from '../session.ts'
+import type { Serve } from '../connection/session.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
 
 export interface Subcommand {
   /**

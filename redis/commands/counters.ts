@@ -1,10 +1,10 @@
 /** Commands on values that are numbers. */
 
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { addToDecimal, addToInteger, int64, isInt64, latin1 } from '../numbers.ts'
-import { ReplyError } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
-import { KEEP } from '../space.ts'
+import { KEEP } from '../programs/program-keyspace.ts'
+import { addToDecimal, addToInteger, int64, isInt64, latin1 } from '../resp/numbers.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 
 const COUNTER = { flags: ['write', 'denyoom', 'fast'], keys: ONE_KEY, group: 'string' } as const
 

@@ -1,10 +1,10 @@
 /** Commands on hashes. */
-import { type Collection, collectionAt, type Listed, openCollection } from '../collection.ts'
+import { type Collection, collectionAt, type Listed, openCollection } from '../collections/hash-or-set.ts'
 import { type Command, inSteps, keyAt, NO_STEPS, ONE_KEY, type Run, type Steps } from '../command.ts'
-import { addToDecimal, addToInteger, int64, latin1, toFloat } from '../numbers.ts'
-import { NOT_FLOAT, ReplyError, wrongArity } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
-import type { Space } from '../space.ts'
+import type { Space } from '../programs/program-keyspace.ts'
+import { addToDecimal, addToInteger, int64, latin1, toFloat } from '../resp/numbers.ts'
+import { NOT_FLOAT, ReplyError, wrongArity } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { has, type Look, pick, remove, scan, size } from './members.ts'
 
 const HASH = { group: 'hash', keys: ONE_KEY } as const

@@ -1,10 +1,16 @@
 /** The text of INFO. */
 import { mayOver } from '../../protocol/access.ts'
 import { asKey } from '../../protocol/ids.ts'
-import { countsByDatabase, PAGE_KEYS, totalHere } from '../keyspace.ts'
-import { ReplyError } from '../reply-error.ts'
-import { type Answer, isReplica, type ListenerServices, modeOf, type RedisSession } from '../session.ts'
-import { LIMITS, REDIS_VERSION } from '../settings.ts'
+import {
+  type Answer,
+  isReplica,
+  type ListenerServices,
+  modeOf,
+  type RedisSession,
+} from '../connection/session.ts'
+import { countsByDatabase, PAGE_KEYS, totalHere } from '../keys/key-listing.ts'
+import { LIMITS, REDIS_VERSION } from '../listener/settings.ts'
+import { ReplyError } from '../resp/reply-error.ts'
 
 type Fields = Readonly<Record<string, string | number>>
 

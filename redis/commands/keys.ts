@@ -2,15 +2,15 @@
 
 import { rootOf } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { copyKey } from '../collections/copy-key.ts'
+import { encodingOf } from '../collections/encodings.ts'
+import { memoryUsage } from '../collections/memory-usage.ts'
 import { ALL_KEYS, type Command, keyAt, keysFrom, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
-import { copyKey } from '../copy-key.ts'
-import { areaOf } from '../databases.ts'
-import { encodingOf } from '../encodings.ts'
-import { memoryUsage } from '../memory-usage.ts'
-import { integer } from '../numbers.ts'
-import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
-import { momentOf, NEVER, type Space } from '../space.ts'
+import { areaOf } from '../keys/databases.ts'
+import { momentOf, NEVER, type Space } from '../programs/program-keyspace.ts'
+import { integer } from '../resp/numbers.ts'
+import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { expiryAt } from './set-options.ts'
 
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const

@@ -1,9 +1,9 @@
 /** The longest common subsequence of two values. */
 import { isRoot } from '../../protocol/collections.ts'
 import { type Command, keyAt, type Run, TWO_KEYS } from '../command.ts'
-import { integer } from '../numbers.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
+import { integer } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 
 /**
  * The maximum number of cells in the table that LCS computes, which is the product of the lengths of the two

@@ -1,11 +1,12 @@
 /** Commands on lists. None of them blocks to wait for an item. */
+
+import { type End, type List, listAt, openList } from '../collections/list.ts'
 import { type Command, inSteps, keyAt, ONE_KEY, type Run, type Steps, TWO_KEYS } from '../command.ts'
-import { type End, type List, listAt, openList } from '../list.ts'
-import { integer } from '../numbers.ts'
-import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
-import type { Space } from '../space.ts'
+import type { Space } from '../programs/program-keyspace.ts'
+import { integer } from '../resp/numbers.ts'
+import { NO_KEY, ReplyError, syntaxError, wrongArity } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { countAt } from './members.ts'
 
 const LIST = { group: 'list', keys: ONE_KEY } as const

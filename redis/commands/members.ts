@@ -1,14 +1,14 @@
 /** Commands that hashes, sets and sorted sets have in common. */
 import type { Key } from '../../protocol/ids.ts'
-import { type Collection, collectionAt, type HashOrSet } from '../collection.ts'
+import { type Collection, collectionAt, type HashOrSet } from '../collections/hash-or-set.ts'
+import type { ScannedMember } from '../collections/sorted/sorted-set.ts'
 import { keyAt, type Run } from '../command.ts'
-import { matchesGlob, patternAt } from '../glob.ts'
-import { integer, toInt64 } from '../numbers.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
-import type { ScannedMember } from '../sorted/sorted-set.ts'
-import type { Space } from '../space.ts'
+import { matchesGlob, patternAt } from '../keys/glob.ts'
+import type { Space } from '../programs/program-keyspace.ts'
+import { integer, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
 
 /** What scans and random picks need of a collection. */
 interface Members extends Pick<Collection, 'draw'> {

@@ -8,9 +8,9 @@ import type { WriteResult } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { commonRanges, joinRanges, SLOT_COUNT } from '../../protocol/slots.ts'
-import { ask } from '../chain-access.ts'
-import { anchorIn, anchorOf, type Cursors, type ScanPosition } from '../cursors.ts'
-import { matchesGlob, patternAt, prefixOf } from '../glob.ts'
+import { maySee } from '../access/permissions.ts'
+import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../connection/session.ts'
+import { matchesGlob, patternAt, prefixOf } from '../keys/glob.ts'
 import {
   asReplyError,
   databaseKeys,
@@ -21,14 +21,14 @@ import {
   storedKeys,
   totalHere,
   totalOfChains,
-} from '../keyspace.ts'
-import { integer, toInt64 } from '../numbers.ts'
-import { maySee } from '../permissions.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
-import { type Answer, isReplica, type RedisSession, type SessionCommand } from '../session.ts'
-import { LIMITS } from '../settings.ts'
+} from '../keys/key-listing.ts'
+import { anchorIn, anchorOf, type Cursors, type ScanPosition } from '../keys/scan-cursors.ts'
+import { LIMITS } from '../listener/settings.ts'
+import { integer, toInt64 } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
+import { ask } from '../routing/client-adapter.ts'
 
 const DELETE_KEYS = 500
 const DELETE_RETRY_MS = 50

@@ -2,10 +2,10 @@
 import type { Condition, Expiry } from '../../protocol/commands.ts'
 import { asMillis } from '../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
-import { expiryTime, int64 } from '../numbers.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
-import { KEEP, NEVER } from '../space.ts'
+import { KEEP, NEVER } from '../programs/program-keyspace.ts'
+import { expiryTime, int64 } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 
 interface SetOptions {
   readonly condition: Condition | null

@@ -1,6 +1,7 @@
 /** Commands on sets. Commands that combine several sets are in `set-algebra.ts`. */
 
-import { type Collection, collectionAt, openCollection } from '../collection.ts'
+import { type Collection, collectionAt, openCollection } from '../collections/hash-or-set.ts'
+import { NO_VALUE } from '../collections/parts.ts'
 import {
   type Command,
   inSteps,
@@ -11,10 +12,9 @@ import {
   type Steps,
   TWO_KEYS,
 } from '../command.ts'
-import { NO_VALUE } from '../parts.ts'
-import { syntaxError } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
-import type { Space } from '../space.ts'
+import type { Space } from '../programs/program-keyspace.ts'
+import { syntaxError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { countAt, has, type Look, pick, remove, scan, size } from './members.ts'
 
 const SET = { group: 'set', keys: ONE_KEY } as const

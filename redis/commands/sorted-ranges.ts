@@ -1,8 +1,5 @@
 /** Commands on ranges of sorted sets. */
-import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
-import { integer } from '../numbers.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { Args } from '../request-reader.ts'
+
 import {
   membersIn,
   type Range,
@@ -11,8 +8,12 @@ import {
   type Slice,
   select,
   WALKED_MAX,
-} from '../sorted/sorted-range.ts'
-import { sortedSetAt, storeSorted } from '../sorted/sorted-set.ts'
+} from '../collections/sorted/sorted-range.ts'
+import { sortedSetAt, storeSorted } from '../collections/sorted/sorted-set.ts'
+import { type Command, keyAt, ONE_KEY, type Run, TWO_KEYS } from '../command.ts'
+import { integer } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { showMembers, showRanks } from './sorted-sets.ts'
 
 const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const

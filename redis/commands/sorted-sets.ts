@@ -1,12 +1,19 @@
 /** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
+
+import {
+  newSortedSet,
+  type Ranks,
+  type SortedSet,
+  scoreOf,
+  sortedSetAt,
+} from '../collections/sorted/sorted-set.ts'
+import type { Scored } from '../collections/sorted/tree-node.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
-import { latin1, printNumber, toScore } from '../numbers.ts'
-import { NOT_FLOAT, ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
-import { newSortedSet, type Ranks, type SortedSet, scoreOf, sortedSetAt } from '../sorted/sorted-set.ts'
-import type { Scored } from '../sorted/tree-node.ts'
-import type { Space } from '../space.ts'
+import type { Space } from '../programs/program-keyspace.ts'
+import { latin1, printNumber, toScore } from '../resp/numbers.ts'
+import { NOT_FLOAT, ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
 import { countAt, type Look, pick, scan } from './members.ts'
 
 const SORTED = { group: 'sorted-set', keys: ONE_KEY } as const

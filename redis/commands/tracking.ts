@@ -1,11 +1,11 @@
 /** The subcommands of CLIENT for client-side caching. */
 
-import type { TrackingMode } from '../client-state.ts'
-import { integer } from '../numbers.ts'
-import { ReplyError, syntaxError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import type { Args } from '../request-reader.ts'
-import type { RedisSession, Serve } from '../session.ts'
+import type { TrackingMode } from '../connection/client-state.ts'
+import type { RedisSession, Serve } from '../connection/session.ts'
+import { integer } from '../resp/numbers.ts'
+import { ReplyError, syntaxError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
 import type { Subcommands } from './container.ts'
 
 /** The maximum number of prefixes of one connection. Each new prefix is compared with all others. */

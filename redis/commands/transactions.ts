@@ -1,5 +1,6 @@
 import { asSeq, type Key } from '../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, countedKeyBytes } from '../../protocol/limits.ts'
+import { refusalOf } from '../access/permissions.ts'
 import {
   ALL_KEYS,
   type Command,
@@ -10,15 +11,14 @@ import {
   type Request,
   type Run,
 } from '../command.ts'
+import type { Done, RedisSession, SessionCommand } from '../connection/session.ts'
+import { LIMITS } from '../listener/settings.ts'
 import { TimeBudget } from '../lua/time-budget.ts'
-import { refusalOf } from '../permissions.ts'
-import { PieceClock } from '../piece-clock.ts'
-import { ReplyError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
-import { Args } from '../request-reader.ts'
-import type { Done, RedisSession, SessionCommand } from '../session.ts'
-import { LIMITS } from '../settings.ts'
-import { isTracked } from '../tracking.ts'
+import { PieceClock } from '../programs/time-slice-clock.ts'
+import { isTracked } from '../pubsub/tracking.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { Args } from '../resp/request-reader.ts'
 
 const TOO_LONG = 'ERR this transaction has taken too long; this command was not carried out'
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'

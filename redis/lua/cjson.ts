@@ -1,6 +1,6 @@
 /** The library `cjson`, which converts between Lua values and JSON. */
 
-import { printNumber } from '../numbers.ts'
+import { printNumber } from '../resp/numbers.ts'
 import { castToInt, intArgument } from './integers.ts'
 import { JsonReader } from './json-reader.ts'
 import type { Library } from './library.ts'

@@ -1,7 +1,7 @@
 /** A Lua instance that runs scripts one after another. No script can leave state behind for the next. */
 
-import type { ReplyWriter } from '../reply-writer.ts'
-import { sha1 } from '../sha1.ts'
+import { sha1 } from '../programs/sha1.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { baseLibraries, openBase } from './base-library.ts'
 import { bitLibrary } from './bit.ts'
 import { jsonLibrary } from './cjson.ts'

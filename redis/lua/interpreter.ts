@@ -1,6 +1,6 @@
 /** Runs the Lua scripts of all clients, as Redis 7 does. */
-import { ReplyError } from '../reply-error.ts'
-import type { ReplyWriter } from '../reply-writer.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { Environment, type EnvironmentOptions } from './environment.ts'
 import type { CallRedis, ScriptCall } from './redis-library.ts'
 import { ScriptRefused, scriptFlags } from './shebang.ts'

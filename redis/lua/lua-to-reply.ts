@@ -1,6 +1,6 @@
 /** Writes the value that a script has returned as its reply, with the rules of Redis 7. */
-import { printNumber } from '../numbers.ts'
-import { ReplyWriter } from '../reply-writer.ts'
+import { printNumber } from '../resp/numbers.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
 import { castToLong } from './integers.ts'
 import { type Machine, REGISTRY, TYPE } from './machine.ts'
 

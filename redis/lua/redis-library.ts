@@ -1,9 +1,9 @@
 /** `redis.call` and the other functions of the table `redis`, and `math.random`, which Redis has replaced. */
 
-import { printNumber } from '../numbers.ts'
-import { Args } from '../request-reader.ts'
-import { REDIS_VERSION } from '../settings.ts'
-import { sha1 } from '../sha1.ts'
+import { REDIS_VERSION } from '../listener/settings.ts'
+import { sha1 } from '../programs/sha1.ts'
+import { printNumber } from '../resp/numbers.ts'
+import { Args } from '../resp/request-reader.ts'
 import { castToInt, intArgument } from './integers.ts'
 import type { Library } from './library.ts'
 import { type Machine, TYPE } from './machine.ts'

@@ -1,8 +1,8 @@
 /**
  * The first line of a script, such as `#!lua flags=no-writes`, in which the script declares what it needs.
  */
-import { ReplyError } from '../reply-error.ts'
-import { splitLine } from '../request-reader.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import { splitLine } from '../resp/request-reader.ts'
 
 /** A script was refused before it started to run. */
 export class ScriptRefused extends ReplyError {}

@@ -1,4 +1,4 @@
-import { ProgramStopped } from '../reply-error.ts'
+import { ProgramStopped } from '../resp/reply-error.ts'
 import type { ScriptTimer } from './script-timer.ts'
 
 /** The interpreter has stopped a script, which has used up its time or its memory. */

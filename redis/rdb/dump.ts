@@ -1,6 +1,6 @@
 /** Payloads of DUMP and RESTORE: a type, a value, the version of the format, and a checksum. */
 import type { CollectionType } from '../../protocol/collections.ts'
-import { textOf, toInt64 } from '../numbers.ts'
+import { textOf, toInt64 } from '../resp/numbers.ts'
 import { MemorySource, RdbReader } from './bytes.ts'
 import { Crc64 } from './crc64.ts'
 import { dialectOf } from './dialect.ts'

@@ -1,6 +1,6 @@
 /** Reads values in the format of DUMP and RDB files. */
 import type { CollectionType } from '../../protocol/collections.ts'
-import { toFloat } from '../numbers.ts'
+import { toFloat } from '../resp/numbers.ts'
 import { type RdbReader, textBytes } from './bytes.ts'
 import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact.ts'
 import type { Dialect } from './dialect.ts'

@@ -1,7 +1,7 @@
 /** A client with a client-side cache, in any mode of CLIENT TRACKING. */
 
 import type { Key } from '../../protocol/ids.ts'
-import { areaOf, inDatabase } from '../../redis/databases.ts'
+import { areaOf, inDatabase } from '../../redis/keys/databases.ts'
 import type { RedisConnection } from './connection.ts'
 import type { RedisContext } from './context.ts'
 import { type Debt, ListeningClient } from './listening-client.ts'

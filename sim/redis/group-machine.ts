@@ -6,7 +6,7 @@
 import { isNote, partIn, partsOf, rootOf } from '../../protocol/collections.ts'
 import type { Mutation, Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { momentOf } from '../../redis/space.ts'
+import { momentOf } from '../../redis/programs/program-keyspace.ts'
 import { IMPOSSIBLE, type Machine, StepCache } from '../checker/machine.ts'
 import { comparable, MODEL_WALL_MS, type ModelKeys, type RedisModel } from './model.ts'
 import { keysIn, type RedisOperation } from './operation.ts'

@@ -1,5 +1,5 @@
 /** A client that sends pipelines of commands, transactions and scripts, and records the replies. */
-import { areaOf } from '../../redis/databases.ts'
+import { areaOf } from '../../redis/keys/databases.ts'
 import { RETRY_MS, RedisClient } from './client.ts'
 import type { RedisConnection } from './connection.ts'
 import type { RedisContext } from './context.ts'

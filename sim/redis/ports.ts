@@ -1,5 +1,5 @@
+import type { RedisPorts } from '../../redis/listener/ports.ts'
 import { countingTimer } from '../../redis/lua/script-timer.ts'
-import type { RedisPorts } from '../../redis/ports.ts'
 import { SimIncarnation, type SimSite } from '../control/session-platform.ts'
 
 const FACTS = {

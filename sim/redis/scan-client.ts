@@ -1,7 +1,7 @@
 /** A client that scans, counts and flushes, and compares the replies with the committed keys. */
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { rangesHave, slotOf } from '../../protocol/slots.ts'
-import { areaOf, inDatabase } from '../../redis/databases.ts'
+import { areaOf, inDatabase } from '../../redis/keys/databases.ts'
 import { RETRY_MS, RedisClient } from './client.ts'
 import type { RedisConnection } from './connection.ts'
 import { PORT } from './listener.ts'

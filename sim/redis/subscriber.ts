@@ -9,7 +9,7 @@ import {
   type SlotRange,
   slotOf,
 } from '../../protocol/slots.ts'
-import { inDatabase } from '../../redis/databases.ts'
+import { inDatabase } from '../../redis/keys/databases.ts'
 import type { KeyChange } from './committed-keys.ts'
 import type { RedisConnection } from './connection.ts'
 import type { RedisContext } from './context.ts'

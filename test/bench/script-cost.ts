@@ -8,9 +8,9 @@
 import type { ProgramState } from '../../chain/programs/programs.ts'
 import type { Versioned } from '../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../protocol/ids.ts'
-import { Program } from '../../redis/program.ts'
+import { Program } from '../../redis/programs/program.ts'
 import { commandOf } from '../../redis/registry.ts'
-import { Args } from '../../redis/request-reader.ts'
+import { Args } from '../../redis/resp/request-reader.ts'
 import { host, runProgram } from '../support/program-host.ts'
 
 const PROGRAMS = 200_000

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
-import type { Access } from '../../redis/access.ts'
-import { splitLine } from '../../redis/request-reader.ts'
+import type { Access } from '../../redis/access/logins.ts'
+import { splitLine } from '../../redis/resp/request-reader.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 

@@ -4,7 +4,7 @@
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { type Grant, grantFromText, type Principal } from '../../protocol/access.ts'
-import type { Access } from '../../redis/access.ts'
+import type { Access } from '../../redis/access/logins.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const MIB = 1024 * 1024

@@ -6,8 +6,8 @@
 import { expect, test } from 'vitest'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { type Arguments, decodeAnswer, encodeProgram, type Watched } from '../../protocol/programs.ts'
-import { Args } from '../../redis/request-reader.ts'
-import { LIMITS } from '../../redis/settings.ts'
+import { LIMITS } from '../../redis/listener/settings.ts'
+import { Args } from '../../redis/resp/request-reader.ts'
 import { runProgram } from '../support/program-host.ts'
 
 const OWN = asKey('own')

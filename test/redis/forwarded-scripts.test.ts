@@ -3,7 +3,7 @@
  * chain.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { sha1 } from '../../redis/sha1.ts'
+import { sha1 } from '../../redis/programs/sha1.ts'
 import { MovingCluster } from '../support/moving-cluster.ts'
 
 let cluster: MovingCluster

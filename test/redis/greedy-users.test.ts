@@ -5,9 +5,9 @@
 
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Principal } from '../../protocol/access.ts'
-import { Channels, messageBytes } from '../../redis/channels.ts'
-import { matchesGlob } from '../../redis/glob.ts'
-import type { RedisSession } from '../../redis/session.ts'
+import type { RedisSession } from '../../redis/connection/session.ts'
+import { matchesGlob } from '../../redis/keys/glob.ts'
+import { Channels, messageBytes } from '../../redis/pubsub/channels.ts'
 import { handScheduler } from '../support/scheduler.ts'
 
 afterEach(() => {

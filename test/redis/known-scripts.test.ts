@@ -1,7 +1,7 @@
 /** Tests the script cache, in which a server finds scripts by their hash. */
 import { expect, test } from 'vitest'
-import { Scripts } from '../../redis/scripts.ts'
-import { sha1 } from '../../redis/sha1.ts'
+import { Scripts } from '../../redis/programs/script-cache.ts'
+import { sha1 } from '../../redis/programs/sha1.ts'
 
 const LIMITS = { evaluatedBytesMax: 10_000, loadedBytesMax: 10_000 }
 /** Each of these scripts counts as 1000 bytes: its text plus a fixed overhead. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { printNumber } from '../../redis/numbers.ts'
-import { ReplyWriter } from '../../redis/reply-writer.ts'
+import { printNumber } from '../../redis/resp/numbers.ts'
+import { ReplyWriter } from '../../redis/resp/reply-writer.ts'
 
 test('bulk strings of every short length are written whole, also while the buffer grows', () => {
   const source = Buffer.from(Array.from({ length: 1200 }, (_, i) => i % 251))

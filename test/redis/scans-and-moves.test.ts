@@ -5,7 +5,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { asChainId, asKey } from '../../protocol/ids.ts'
 import { slotOf } from '../../protocol/slots.ts'
-import { Args } from '../../redis/request-reader.ts'
+import { Args } from '../../redis/resp/request-reader.ts'
 import { MovingCluster, wordsOf } from '../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../support/redis-wire.ts'
 

@@ -3,8 +3,8 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asKey, asSeq } from '../../protocol/ids.ts'
-import type { WriteDone } from '../../redis/store.ts'
-import { LocalLane, ProxyLane } from '../../redis/write-lane.ts'
+import type { WriteDone } from '../../redis/routing/redis-store.ts'
+import { LocalLane, ProxyLane } from '../../redis/routing/write-lane.ts'
 import { fakeChain } from '../support/fake-server.ts'
 
 const C0 = asChainId('c0')

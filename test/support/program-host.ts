@@ -1,6 +1,6 @@
-import { nodeRedisPorts } from '../../redis/node-ports.ts'
-import { programRunnerOf } from '../../redis/program.ts'
-import { ProgramHost } from '../../redis/program-host.ts'
+import { nodeRedisPorts } from '../../redis/listener/node-ports.ts'
+import { programRunnerOf } from '../../redis/programs/program.ts'
+import { ProgramHost } from '../../redis/programs/program-host.ts'
 
 /**
  * The real dependencies (ports) of the Redis listener, but with a CPU clock that stands still. A long script

@@ -16,12 +16,16 @@ import {
 } from '../../protocol/ids.ts'
 import { SleepWatch } from '../../protocol/sleep-watch.ts'
 import { evenSlotRanges } from '../../protocol/slots.ts'
-import type { Access } from '../../redis/access.ts'
-import { LocalStore } from '../../redis/local-store.ts'
-import { type NodeListener, openRedisListener, type RedisListenerOptions } from '../../redis/node-listener.ts'
-import type { RedisPorts } from '../../redis/ports.ts'
-import { programRunnerOf } from '../../redis/program.ts'
-import { ProgramHost } from '../../redis/program-host.ts'
+import type { Access } from '../../redis/access/logins.ts'
+import {
+  type NodeListener,
+  openRedisListener,
+  type RedisListenerOptions,
+} from '../../redis/listener/node-listener.ts'
+import type { RedisPorts } from '../../redis/listener/ports.ts'
+import { programRunnerOf } from '../../redis/programs/program.ts'
+import { ProgramHost } from '../../redis/programs/program-host.ts'
+import { LocalStore } from '../../redis/routing/local-store.ts'
 import type { LinkProof } from '../../runtime/security/link-proof.ts'
 import { DataServer } from '../../server/data-server.ts'
 import type { ReplicationProtocol } from '../../server/hosting/replica-host.ts'

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../redis/lua/interpreter.ts'
 import { ScriptStopped } from '../../../redis/lua/time-budget.ts'
-import { ReplyError } from '../../../redis/reply-error.ts'
-import { ReplyWriter } from '../../../redis/reply-writer.ts'
+import { ReplyError } from '../../../redis/resp/reply-error.ts'
+import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 import { countedTime } from './counted-time.ts'
 import { SmallStore } from './small-store.ts'
 

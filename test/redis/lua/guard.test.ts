@@ -7,7 +7,7 @@ import type { Machine } from '../../../redis/lua/machine.ts'
 import { nodeScriptTimer } from '../../../redis/lua/node-script-timer.ts'
 import { countingTimer, type ScriptTimer } from '../../../redis/lua/script-timer.ts'
 import { ScriptStarved, ScriptStopped, TimeBudget } from '../../../redis/lua/time-budget.ts'
-import { ReplyWriter } from '../../../redis/reply-writer.ts'
+import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 
 const LARGE = "('x'):rep(20000)"
 const TOO_LONG = 'has run for more than 90 ms'

@@ -1,7 +1,7 @@
 /** Every type of reply that a command can have, as scripts see it and as they return it. */
 import { expect, test } from 'vitest'
 import { Interpreter } from '../../../redis/lua/interpreter.ts'
-import { ReplyWriter } from '../../../redis/reply-writer.ts'
+import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
 import { countedTime } from './counted-time.ts'
 
 const interpreter = new Interpreter()

@@ -1,7 +1,7 @@
 /** Implements a few Redis commands on a Map, to test scripts without a server. Its clock never advances. */
 
-import { ReplyWriter } from '../../../redis/reply-writer.ts'
-import type { Args } from '../../../redis/request-reader.ts'
+import { ReplyWriter } from '../../../redis/resp/reply-writer.ts'
+import type { Args } from '../../../redis/resp/request-reader.ts'
 
 type Value = string | Map<string, string>
 type Command = (store: SmallStore, args: readonly string[], reply: ReplyWriter) => void

@@ -1,0 +1,433 @@
+/**
+ * Redis's sorted sets. The members are ordered by a tree (counted-tree.ts). Its top node is the body of the
+ * set's root, and its other nodes are parts. Until that node is first split, the set is packed. From then on,
+ * each member also has a *score part*, which finds its score by its name.
+ *
+ * The tree alone decides who is a member. A large trim takes whole subtrees out of it, and leaves the score
+ * parts of their members to be deleted in the background. Until then these parts are *stale*, so each score
+ * part that is read has to be checked against the tree.
+ */
+import type { Budget } from '../../../chain/background/budget.ts'
+import {
+  MEMBERS,
+  PACKED_BYTES_MAX,
+  PACKED_MEMBERS_MAX,
+  POSITION_BYTES,
+  type Root,
+} from '../../../protocol/collections.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
+import type { Member } from '../../../protocol/packed-members.ts'
+import type { Space } from '../../programs/program-keyspace.ts'
+import { latin1, textOf } from '../../resp/numbers.ts'
+import { ReplyError } from '../../resp/reply-error.ts'
+import { isCompact } from '../encodings.ts'
+import { idOf, memberPages, NO_VALUE, PartKeys, positionOf, rootAt, TOO_LONG } from '../parts.ts'
+import { hasTrims, leaveTrim } from '../trims.ts'
+import { CountedTree, type NodeStore, type TreeLimits } from './counted-tree.ts'
+import { bytesOfIds, idsIn, idText, type Scored, TreeNode } from './tree-node.ts'
+
+/** A range of zero-based ranks. `to` is exclusive. */
+export interface Ranks {
+  readonly from: number
+  readonly to: number
+}
+
+export interface ScannedMember extends Member {
+  /** True if a trim has removed the member, so that a scan must not return it. */
+  readonly isStale?: boolean
+}
+
+/**
+ * Each change writes one node of each level to the log, so nodes are small. Leaves are smaller still, because
+ * a command with thousands of members may change two leaves for each of them, and must fit into one entry.
+ */
+const LIMITS: TreeLimits = {
+  leafBytesMax: 768,
+  innerBytesMax: 1024,
+  onlyLeaf: { bytesMax: PACKED_BYTES_MAX, membersMax: PACKED_MEMBERS_MAX },
+}
+
+/** A trim of more members than this leaves most of their score parts to the background. */
+const DELETED_MAX = 1000
+/** The units of work for changing the tree, or for a random access to it, besides those for its nodes. */
+const COST_OF_DESCENT = 0.5
+/** The units of work for a member that is read in order. */
+const COST_OF_VISIT = 0.4
+
+/** The most bytes that follow the letter in the key of a node or of a trim's job. */
+export const ID_BYTES_MAX = 7
+/** The letter in the keys of nodes. */
+const NODE = 'n'
+const nodeSuffix = (id: number): string => NODE + idText(id)
+
+/** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
+export const scoreOf = (value: Uint8Array): number => Number(textOf(value))
+const scoreValue = (score: number): Uint8Array => latin1(String(score))
+
+export const byScore = (a: Scored, b: Scored): number =>
+  a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1
+
+/** A sorted set, as one command reads and changes it. */
+export class SortedSet {
+  /** Number of members. */
+  size: number
+  readonly #space: Space
+  readonly #key: Key
+  readonly #root: Root
+  readonly #tree: CountedTree
+  readonly #parts: PartKeys
+  /** Whether Redis would still use its compact encoding. It never switches back. */
+  #isCompact: boolean
+  /** Whether score parts may be stale. Undefined until it is looked up, if the root says that they may be. */
+  #hasStale: boolean | undefined
+  #deleted = 0
+
+  constructor(space: Space, key: Key, root: Root) {
+    const [size = 0, isLoose = 0, lastId = 0, wasTrimmed = 0] = root.counts
+    this.#space = space
+    this.#key = key
+    this.#root = root
+    this.#parts = new PartKeys(key, root.born)
+    this.size = size
+    this.#isCompact = isLoose === 0
+    this.#hasStale = wasTrimmed === 0 ? false : undefined
+    const kept = space.bufferAt(key)
+    this.#tree =
+      kept instanceof CountedTree
+        ? kept
+        : new CountedTree(this.#nodes(), LIMITS, new TreeNode(root.body ?? lostNode()), lastId)
+  }
+
+  #nodes(): NodeStore {
+    return {
+      read: (id) => this.#space.item(this.#parts.of(nodeSuffix(id)))?.value ?? lostNode(),
+      write: (id, bytes) => {
+        const part = this.#parts.of(nodeSuffix(id))
+        return bytes === null ? this.#space.deleteItem(part) : this.#space.putItem(part, bytes)
+      },
+    }
+  }
+
+  /** @throws {ReplyError} the name is too long for a member of this set. */
+  checkName(name: string): void {
+    // The keys of all other parts must fit, too.
+    if (this.#parts.prefix.length + 1 + Math.max(POSITION_BYTES + name.length, ID_BYTES_MAX) > KEY_BYTES_MAX)
+      throw new ReplyError(TOO_LONG)
+  }
+
+  /** Returns the score of a member, or null if there is no such member. */
+  score(name: string): number | null {
+    const { top } = this.#tree
+    if (top.height === 0) {
+      this.#space.spend(COST_OF_DESCENT)
+      const index = top.indexOf(name)
+      return index < 0 ? null : top.score(index)
+    }
+    const score = this.#scoreInPart(name)
+    return score === null || this.#isStale({ name, score }) ? null : score
+  }
+
+  /** Counts the members that are less than the given one. A name of null is greater than every name. */
+  countBelow(score: number, name: string | null): number {
+    this.#spendOnDescent(name ?? '')
+    return this.#tree.countBelow(score, name)
+  }
+
+  /** Returns the member that has `rank` members before it. It must exist. */
+  at(rank: number): Scored {
+    this.#space.spend(COST_OF_DESCENT)
+    const { leaf, index } = this.#tree.seek(rank)
+    return leaf.scored(index)
+  }
+
+  /** Calls `visit` with the entries of a range that each leaf has, the last leaf first if `isReverse`. */
+  visit(
+    { from, to }: Ranks,
+    isReverse: boolean,
+    visit: (leaf: TreeNode, first: number, end: number) => void,
+  ): void {
+    this.#space.spend((to - from) * COST_OF_VISIT)
+    for (let left = to - from; left > 0; ) {
+      const { leaf, index } = this.#tree.seek(isReverse ? from + left - 1 : to - left)
+      const count = Math.min(left, isReverse ? index + 1 : leaf.count - index)
+      const first = isReverse ? index + 1 - count : index
+      visit(leaf, first, first + count)
+      left -= count
+    }
+  }
+
+  /** Returns the members of a range of ranks, the least first. */
+  slice(ranks: Ranks): Scored[] {
+    const found: Scored[] = []
+    this.visit(ranks, false, (leaf, first, end) => found.push(...leaf.slice(first, end)))
+    return found
+  }
+
+  /** Yields all members, the least first. It reads a leaf only when the caller has come to it. */
+  *inOrder(): Generator<Scored, void> {
+    for (let rank = 0; rank < this.size; ) {
+      const { leaf } = this.#tree.seek(rank)
+      this.#space.spend(leaf.count * COST_OF_VISIT)
+      yield* leaf.slice()
+      rank += leaf.count
+    }
+  }
+
+  /** Returns all members in the order of a scan. */
+  #byPosition(): readonly Scored[] {
+    return this.slice({ from: 0, to: this.size })
+      .map(({ name, score }) => ({ name, score, position: positionOf(name) }))
+      .sort((a, b) => a.position - b.position || (a.name < b.name ? -1 : 1))
+  }
+
+  /**
+   * Yields the members from the given position on, for a scan. Positions depend only on names, so a cursor
+   * stays valid whatever happens to the tree. Stale score parts are yielded, too, and are marked. So a page
+   * of the scan can end among a million of them.
+   *
+   * @param wanted - how many members the caller expects to take.
+   */
+  *members(position: number, wanted: number): Generator<ScannedMember, void> {
+    if (this.#tree.top.height === 0)
+      return yield* this.#byPosition()
+        .map(memberOf)
+        .filter((each) => each.position >= position)
+    const prefix = this.#parts.of(MEMBERS.zset)
+    for (const page of memberPages(this.#space, prefix, { position, wanted, most: Infinity }))
+      for (const { key, value } of page) {
+        const name = key.slice(prefix.length + POSITION_BYTES)
+        const isStale = this.#isStale({ name, score: scoreOf(value) })
+        yield { name, value, position: positionOf(name), isStale }
+      }
+  }
+
+  /**
+   * Picks random members, which are distinct unless `repeats` is set.
+   *
+   * @param random - returns a number in [0, 1).
+   */
+  draw(count: number, random: () => number, repeats = false): readonly Member[] {
+    const drawn: Member[] = []
+    // This is a Fisher-Yates shuffle of the ranks. It stores only those that have changed their place.
+    const moved = new Map<number, number>()
+    for (let left = this.size; drawn.length < count && left > 0; ) {
+      const at = Math.floor(random() * left)
+      drawn.push(memberOf(this.at(moved.get(at) ?? at)))
+      if (!repeats) moved.set(at, moved.get(--left) ?? left)
+    }
+    return drawn
+  }
+
+  /**
+   * Adds a member, or gives it another score. Changes of the tree cannot be undone, so a command must pass
+   * all its new names to `checkName` before its first change.
+   *
+   * @param old - what `score` returns for the member.
+   */
+  set(name: string, score: number, old: number | null): void {
+    const wasPacked = this.#isPacked
+    this.#record(name, score, old !== null)
+    this.#spendOnDescent(name)
+    if (old !== null) this.#tree.remove({ name, score: old })
+    this.#tree.insert({ name, score: score + 0 }) // This turns -0 into 0.
+    if (wasPacked && !this.#isPacked)
+      for (const each of this.inOrder()) this.#space.moveItem(this.#partOf(each.name), scoreValue(each.score))
+  }
+
+  /**
+   * Fills a new set, and writes it. The names must be distinct. Watchers are shown them in the given order.
+   *
+   * @throws {ReplyError} a name is too long.
+   */
+  fill(members: readonly Scored[]): void {
+    for (const { name } of members) this.checkName(name)
+    this.#space.spend(members.length * COST_OF_DESCENT)
+    this.#tree.fill(members.map(({ name, score }) => ({ name, score: score + 0 })).sort(byScore))
+    for (const { name, score } of members) this.#record(name, score, false)
+    this.#tree.flush()
+    this.#space.putRoot(this.#key, this.#newRoot())
+  }
+
+  /** Replaces the value of another key by a copy. @throws {ReplyError} a name is too long for that key. */
+  copyTo(key: Key): void {
+    this.#space.delete(key)
+    const copy = newSortedSet(this.#space, key)
+    copy.#isCompact = this.#isCompact
+    copy.fill(this.#byPosition())
+  }
+
+  /** @returns whether there was such a member. */
+  delete(name: string): boolean {
+    const score = this.score(name)
+    if (score === null) return false
+    this.#spendOnDescent(name)
+    this.#tree.remove({ name, score })
+    this.#record(name, null, true)
+    return true
+  }
+
+  /** Removes a range of ranks, and calls `close`. Watchers are shown the greatest first if `isReverse`. */
+  removeRanks(ranks: Ranks, isReverse = false): void {
+    const count = ranks.to - ranks.from
+    if (count === 0) return
+    if (count === this.size && count > DELETED_MAX) return this.#space.delete(this.#key)
+    if (count > DELETED_MAX) this.#trim(ranks)
+    else {
+      const members = this.slice(ranks)
+      for (const { name } of isReverse ? members.reverse() : members) this.#record(name, null, true)
+      const { subtrees } = this.#tree.removeRanks(ranks.from, ranks.to)
+      while (subtrees.length > 0) this.#dismantleLast(subtrees)
+    }
+    this.close()
+  }
+
+  /** Takes a large range out of the tree, and leaves the subtrees within it to `cleanUp`. */
+  #trim({ from, to }: Ranks): void {
+    const size = this.size - (to - from)
+    // At least one member is deleted at once. Otherwise watchers would be shown a change of the key itself.
+    this.delete(this.at(from).name)
+    const { members, subtrees } = this.#tree.removeRanks(from, to - 1)
+    for (const { name } of members) this.#record(name, null, true)
+    leaveTrim(this.#space, this.#key, this.#root.born, bytesOfIds(subtrees))
+    this.size = size
+    this.#hasStale = true
+  }
+
+  /**
+   * Runs one background step of a trim. It deletes nodes of the removed subtrees, and the stale score parts
+   * of their members.
+   *
+   * @returns the rest of the job, or null if it is done.
+   */
+  cleanUp(job: Uint8Array, budget: Budget): Uint8Array | null {
+    const subtrees = idsIn(job)
+    do {
+      const node = this.#dismantleLast(subtrees)
+      budget.spend(this.#parts.prefix.length + node.byteLength)
+      for (const { name } of node.height === 0 ? node.slice() : []) {
+        const [part, score] = [this.#partOf(name), this.#scoreInPart(name)]
+        // The member may have been added again since the trim, even with the same score.
+        if (score !== null && !this.#tree.has({ name, score })) this.#space.deleteItem(part)
+        budget.spend(part.length)
+      }
+    } while (subtrees.length > 0 && !budget.isSpent)
+    this.#tree.flush()
+    return subtrees.length === 0 ? null : bytesOfIds(subtrees)
+  }
+
+  /** Deletes the top node of the last subtree, and puts its children in its place. @returns that node. */
+  #dismantleLast(subtrees: number[]): TreeNode {
+    const node = this.#tree.dismantle(subtrees.pop() as number)
+    if (node.height > 0) for (let i = node.count - 1; i >= 0; i--) subtrees.push(node.child(i))
+    return node
+  }
+
+  /**
+   * Writes the root, or deletes an empty set. Call this after any change, when the command can no longer
+   * fail. The changed nodes are written at the end of the batch of commands.
+   */
+  close(): void {
+    if (this.size > 0) return this.#space.putRoot(this.#key, this.#newRoot(), this.#tree)
+    this.#space.delete(this.#key)
+    if (this.#deleted > DELETED_MAX) this.#space.forgetParts(this.#parts.prefix)
+  }
+
+  #newRoot(): Root {
+    const { top, lastId } = this.#tree
+    const counts = [this.size, Number(!this.#isCompact), lastId, Number(this.#mayHaveStale())]
+    return {
+      type: 'zset',
+      born: this.#root.born,
+      counts,
+      body: top.memory.subarray(0, top.byteLength),
+      isPacked: this.#isPacked,
+    }
+  }
+
+  /** Counts the change of a member, and writes its score part or a note. A score of null removes it. */
+  #record(name: string, score: number | null, existed: boolean): void {
+    const [part, value] = [this.#partOf(name), score === null ? null : scoreValue(score)]
+    if (this.#isPacked) this.#space.note(part, value, existed)
+    else if (value === null) this.#space.deleteItem(part)
+    else this.#space.putItem(part, value)
+    if (value === null) this.#deleted++
+    this.size += Number(value !== null) - Number(existed)
+    if (!existed) this.#isCompact &&= isCompact('zset', { size: this.size, name, value: NO_VALUE })
+  }
+
+  #spendOnDescent(name: string): void {
+    this.#space.spendOnItem(name.length * this.#tree.top.height, COST_OF_DESCENT)
+  }
+
+  #scoreInPart(name: string): number | null {
+    const part = this.#space.item(this.#partOf(name))
+    return part === null ? null : scoreOf(part.value)
+  }
+
+  /** Whether the score part with this content belongs to a member that a trim has removed. */
+  #isStale(member: Scored): boolean {
+    return this.#mayHaveStale() && !this.#tree.has(member)
+  }
+
+  #mayHaveStale(): boolean {
+    this.#hasStale ??= hasTrims(this.#space, this.#key, this.#root.born)
+    return this.#hasStale
+  }
+
+  get #isPacked(): boolean {
+    return this.#tree.lastId === 0
+  }
+
+  #partOf(name: string): Key {
+    return this.#parts.of(MEMBERS.zset + idOf(name))
+  }
+}
+
+/** Opens the sorted set at a key, or returns null if the key is absent. @throws {ReplyError} another type. */
+export function sortedSetAt(space: Space, key: Key): SortedSet | null {
+  const root = rootAt(space, key, 'zset')
+  return root === null ? null : new SortedSet(space, key, root)
+}
+
+/** Creates an empty sorted set for a key that is absent. */
+export const newSortedSet = (space: Space, key: Key): SortedSet =>
+  new SortedSet(space, key, { type: 'zset', born: space.seq, counts: [], body: TreeNode.empty(0).toBytes() })
+
+/**
+ * Replaces the value of a key by a sorted set of members with distinct names, or deletes it if there are
+ * none.
+ *
+ * @throws {ReplyError} a name is too long.
+ */
+export function storeSorted(space: Space, key: Key, members: readonly Scored[]): void {
+  space.delete(key)
+  if (members.length > 0) newSortedSet(space, key).fill(members)
+}
+
+/**
+ * Yields the members of a stored sorted set, the least first.
+ *
+ * @param part - reads the part whose key is that of `partsOf` followed by `suffix`.
+ */
+export function storedMembers(
+  root: Root,
+  part: (suffix: string) => Uint8Array | null,
+): Generator<Scored, void> {
+  function* below(bytes: Uint8Array | null | undefined): Generator<Scored, void> {
+    const node = new TreeNode(bytes ?? lostNode())
+    if (node.height === 0) yield* node.slice()
+    else for (let i = 0; i < node.count; i++) yield* below(part(nodeSuffix(node.child(i))))
+  }
+  return below(root.body)
+}
+
+const memberOf = ({ name, score }: Scored): Member => ({
+  name,
+  value: scoreValue(score),
+  position: positionOf(name),
+})
+
+function lostNode(): never {
+  throw new Error('a node of a sorted set is missing')
+}

@@ -1,0 +1,64 @@
+/**
+ * Records the work that a large trim leaves for the background (`chain/collections/trims.ts`).
+ *
+ * The work consists of *jobs*, whose bytes only the collection's type understands. Each job is a part of the
+ * collection, so it is deleted with the collection. The jobs are numbered from 0, and the collection's trim
+ * record holds their count.
+ */
+import type { Budget } from '../../chain/background/budget.ts'
+import { numberText, partsOf, type Root, trimOf } from '../../protocol/collections.ts'
+import { asKey, type Key, type Seq } from '../../protocol/ids.ts'
+import type { Space } from '../programs/program-keyspace.ts'
+import { latin1, textOf } from '../resp/numbers.ts'
+
+/**
+ * Deletes some of the parts that a job names, until the budget is spent. It must check each part against
+ * `root`, which is the newest one, because a later command may have put the part to use again. It must be
+ * deterministic, and must not write the root.
+ *
+ * @returns the rest of the job, or null if the job is done.
+ */
+export type TrimCleaner = (
+  space: Space,
+  key: Key,
+  root: Root,
+  job: Uint8Array,
+  budget: Budget,
+) => Uint8Array | null
+
+const JOB = 'j'
+
+const jobKey = (key: Key, born: Seq, index: number): Key =>
+  asKey(partsOf(key, born) + JOB + numberText(index))
+
+function jobCount(space: Space, key: Key, born: Seq): number {
+  const record = space.item(trimOf(key, born))
+  return record === null ? 0 : Number(textOf(record.value))
+}
+
+function setJobCount(space: Space, key: Key, born: Seq, count: number): void {
+  if (count === 0) space.deleteItem(trimOf(key, born))
+  else space.putItem(trimOf(key, born), latin1(String(count)))
+}
+
+/** Whether a collection may still have parts that a trim has made unreachable. It takes one lookup. */
+export const hasTrims = (space: Space, key: Key, born: Seq): boolean => jobCount(space, key, born) > 0
+
+/** Adds a job for the `TrimCleaner` of the collection's type. */
+export function leaveTrim(space: Space, key: Key, born: Seq, job: Uint8Array): void {
+  const count = jobCount(space, key, born)
+  space.putItem(jobKey(key, born, count), job)
+  setJobCount(space, key, born, count + 1)
+}
+
+/** Runs one step of a collection's latest job. */
+export function workOnTrim(space: Space, key: Key, root: Root, clean: TrimCleaner, budget: Budget): void {
+  const count = jobCount(space, key, root.born)
+  const at = jobKey(key, root.born, count - 1)
+  // A job is missing if one transaction has created, trimmed, deleted and again created the collection.
+  const job = space.item(at)
+  const rest = job === null ? null : clean(space, key, root, job.value, budget)
+  if (rest === null) space.deleteItem(at)
+  else space.putItem(at, rest)
+  setJobCount(space, key, root.born, rest === null ? count - 1 : count)
+}

@@ -1,0 +1,527 @@
+/**
+ * One client connection. Its requests are executed in order, as in Redis. Commands on keys go through the
+ * connection's pipeline. Any other command waits until all earlier requests have been answered.
+ */
+
+import type { Principal } from '../../protocol/access.ts'
+import { remoteText } from '../../protocol/address.ts'
+import type { WorkQueue } from '../../server/scheduler.ts'
+import type { HeldBytes } from '../../transport/held-bytes.ts'
+import { unexpectedTlsIn } from '../../transport/tls-mistakes.ts'
+import { type Command, keysOf } from '../command.ts'
+import { absentAtWatch, readWatched } from '../commands/transactions.ts'
+import { areaOf } from '../keys/databases.ts'
+import type { ClientSocket } from '../listener/ports.ts'
+import { LIMITS } from '../listener/settings.ts'
+import type { UnauthenticatedClients } from '../listener/unauthenticated-clients.ts'
+import { commandOf } from '../registry.ts'
+import { ReplyError, RequestError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import { type Args, isBrowsers, RequestReader } from '../resp/request-reader.ts'
+import { ClientState } from './client-state.ts'
+import { MultiState } from './multi-state.ts'
+import { Pipeline } from './pipeline.ts'
+import type { Answer, ListenerServices, RedisSession, Serve, SessionCommand } from './session.ts'
+import { refuseWhileSubscribed } from './session.ts'
+
+const QUIT_GRACE_MS = 500
+/** While reads are gathered into a batch, the time slice is checked after this many bytes of them. */
+const UNCHECKED_BYTES = 4096
+const TOO_MANY_OF_USER = 'max number of clients of this user reached'
+
+/** The parts of a listener that a connection needs, besides those that commands may use. */
+export interface ConnectionListener extends ListenerServices {
+  /**
+   * The reply buffer that all connections share. One connection sends its replies before the next one writes.
+   */
+  readonly reply: ReplyWriter
+  readonly unauthenticated: UnauthenticatedClients
+  /** Counts the replies that clients have not read yet. */
+  readonly unread: HeldBytes
+  /** Bytes that have arrived in all connections and wait to be handled. */
+  inputBytes: number
+  admit(connection: Connection, command: Command, args: Args): void
+  takeConnectionSlot(connection: Connection, principal: Principal | null): boolean
+  onClosed(connection: Connection): void
+  onProtocolError(remote: string, reason: string): void
+}
+
+export class Connection extends ClientState implements RedisSession {
+  readonly id: number
+  readonly listener: ConnectionListener
+  readonly remote: string
+  readonly local: string
+  readonly follows: boolean
+  readonly openedMs: number
+  lastCommand = 'NULL'
+  lastActiveMs: number
+  readonly multi = new MultiState<SessionCommand>()
+  readonly pipeline: Pipeline
+  readonly queue: WorkQueue
+  readonly #socket: ClientSocket
+  #principal: Principal | null
+  readonly #reader = new RequestReader(LIMITS)
+  #task = false
+  #answer: Answer | null = null
+  /** The next request, while it waits for earlier requests to finish. */
+  #held: Args | null = null
+  #broken: string | null = null
+  /** Whether the client has closed its sending side. */
+  #hasSentAll = false
+  #ending = false
+  #closed = false
+  #working = false
+  #paused = false
+  /**
+   * True while this connection has yielded to other connections, and waits for the scheduler to resume it.
+   */
+  #isQueued = false
+  #countedInput = 0
+  /**
+   * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `none-yet`. That becomes
+   * `all-but-next` for the following request, whose reply is left out.
+   */
+  #replies: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
+
+  constructor(
+    listener: ConnectionListener,
+    socket: ClientSocket,
+    { id, follows }: { id: number; follows: boolean },
+  ) {
+    super()
+    this.listener = listener
+    this.id = id
+    this.follows = follows
+    this.#socket = socket
+    this.openedMs = listener.ports.timers.nowMs()
+    this.lastActiveMs = this.openedMs
+    this.queue = listener.store.scheduler.queue(() => this.#work())
+    this.#principal = listener.access.initial
+    this.pipeline = new Pipeline(this, this.#reader, () => {
+      if (!this.#working) this.queue.wake()
+    })
+    this.remote = remoteText(socket)
+    this.local = remoteText({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk))
+    socket.on('drain', () => this.queue.wake())
+    socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
+    socket.on('end', () => this.#onSentAll())
+    socket.on('close', () => this.#onHangUp())
+    this.#expectLogin()
+  }
+
+  /** Limits the time for the login. A client that has logged in may be silent for days. */
+  #expectLogin(): void {
+    if (this.principal !== null) return
+    this.listener.unauthenticated.add(this, (reason) => {
+      if (this.principal === null) this.giveUp(reason)
+    })
+  }
+
+  /**
+   * The user who logged in, or the user named in the TLS certificate. The certificate is checked on each
+   * call, because its user may be created after the connection opens.
+   */
+  get principal(): Principal | null {
+    if (this.#principal !== null || this.#closed) return this.#principal
+    const known = this.listener.access.identify?.(this.#socket) ?? null
+    if (known === null || this.listener.takeConnectionSlot(this, known)) this.#principal = known
+    else this.giveUp(TOO_MANY_OF_USER)
+    return this.#principal
+  }
+
+  /** @throws {ReplyError} the user has too many connections. */
+  set principal(principal: Principal | null) {
+    if (!this.listener.takeConnectionSlot(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
+    if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
+    this.#principal = principal
+    if (principal === null) this.#expectLogin()
+    else this.listener.unauthenticated.forget(this)
+  }
+
+  get inputBytes(): number {
+    return (
+      this.#reader.pendingBytes + (this.#held?.byteLength ?? 0) + this.multi.bytes + this.multi.watchedBytes
+    )
+  }
+
+  get closed(): boolean {
+    return this.#closed
+  }
+
+  get heldBytes(): number {
+    return this.#socket.writableLength
+  }
+
+  /**
+   * Logs the reason and closes the connection. It does so in a later iteration of the event loop, because the
+   * caller may be in the middle of its work.
+   */
+  giveUp(reason: string): void {
+    this.listener.ports.nextIteration(() => {
+      if (this.#closed) return
+      this.listener.onProtocolError(this.remote, reason)
+      this.kill()
+    })
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#closed || this.#ending || this.#broken !== null) return
+    this.lastActiveMs = this.listener.ports.timers.nowMs()
+    const mistake = this.lastCommand === 'NULL' ? unexpectedTlsIn(chunk) : null
+    if (mistake !== null) return this.giveUp(mistake)
+    this.listener.statistics.inputBytes += chunk.length
+    this.#reader.push(chunk)
+    this.#isQueued = true
+    this.queue.run()
+    if (this.#isQueued) this.#balance()
+  }
+
+  /**
+   * Handles the client's half-close. Requests that have arrived are still executed and answered, and then the
+   * connection is closed.
+   */
+  #onSentAll(): void {
+    this.#hasSentAll = true
+    // The client may have closed the connection completely. We would notice that only when we send a reply,
+    // and there may be no reply to send. So set a timeout.
+    this.#socket.setTimeout(LIMITS.deadlockMs)
+    this.queue.wake()
+  }
+
+  /** Handles a disconnect. A write that the client sent just before disconnecting is still executed. */
+  #onHangUp(): void {
+    this.queue.isAbandoned = true
+    if (!this.#isQueued) this.#onClose()
+  }
+
+  #onClose(): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.queue.isAbandoned = true
+    this.listener.unauthenticated.forget(this)
+    this.pipeline.clear()
+    this.#held = null
+    this.multi.clear()
+    this.listener.inputBytes -= this.#countedInput
+    this.#countedInput = 0
+    this.listener.onClosed(this)
+  }
+
+  /** Handles requests and writes replies, as far as possible now. */
+  #work(): void {
+    if (this.#closed) return
+    this.#isQueued = false
+    const { reply } = this.listener
+    this.#working = true
+    reply.protocol = this.protocol
+    try {
+      this.#loop(reply)
+    } catch (error) {
+      // This error cannot be attributed to one command. So we no longer know which requests were executed or
+      // answered, and the connection cannot continue.
+      reply.rewind(0)
+      this.kill()
+      this.listener.host.errorFor(error)
+    } finally {
+      this.#working = false
+      this.#flush(reply)
+      if (this.queue.isAbandoned) this.#onClose()
+      this.#balance()
+    }
+  }
+
+  #loop(reply: ReplyWriter): void {
+    for (let checkAtByte = -1; ; ) {
+      if (!this.#advance(reply) || this.#ending || !this.#skip(reply)) return
+      if (reply.length > LIMITS.flushBytes) this.#flush(reply)
+      // A read that has only joined a batch has cost less than these two checks, and has written nothing.
+      if (!this.pipeline.isGathering || this.#reader.takenBytes > checkAtByte) {
+        checkAtByte = this.#reader.takenBytes + UNCHECKED_BYTES
+        // The loop continues at the socket's `drain` event.
+        if (this.#socket.writableLength > LIMITS.outputPauseBytes) return
+        if (this.queue.isOver) return this.#rest()
+      }
+      if (this.pipeline.hasMore) continue
+      const args = this.#held ?? this.#next()
+      if (args !== null && this.#replies === 'none-yet') this.#replies = 'all-but-next'
+      if (args === null) {
+        if (!this.pipeline.close()) return this.#endIfOver(reply)
+      } else if (this.#take(args, reply)) {
+        this.#held = null
+      } else {
+        this.#held = args === this.#held ? args : args.keep()
+        if (!this.pipeline.close()) return
+      }
+    }
+  }
+
+  /**
+   * Pauses this connection so that others can run. One small packet can contain requests that need hours of
+   * work.
+   */
+  #rest(): void {
+    this.#isQueued = true
+    this.queue.wake()
+  }
+
+  /**
+   * Discards the reply of the request that follows CLIENT REPLY SKIP.
+   * @returns false if that request has not finished yet.
+   */
+  #skip(reply: ReplyWriter): boolean {
+    if (this.#replies !== 'all-but-next') return true
+    this.pipeline.close()
+    if (this.pipeline.hasMore) return true
+    if (!this.#isIdle) return false
+    reply.rewind(0)
+    this.#replies = 'all'
+    return true
+  }
+
+  /**
+   * Sets the mode of CLIENT REPLY. Replies to earlier requests are still sent, and CLIENT REPLY ON gets a
+   * reply. SKIP has no effect while replies are off.
+   */
+  setReplies(mode: 'all' | 'none' | 'skip-next'): void {
+    if (mode === 'skip-next' && this.#replies === 'none') return
+    const { reply } = this.listener
+    if (mode === 'all') reply.rewind(this.#isSilent ? 0 : reply.length)
+    else this.#flush(reply)
+    this.#replies = mode === 'skip-next' ? 'none-yet' : mode
+  }
+
+  get #isSilent(): boolean {
+    return this.#replies === 'none' || this.#replies === 'all-but-next'
+  }
+
+  #next(): Args | null {
+    if (this.#broken !== null) return null
+    this.#reader.isUnauthenticated = this.principal === null
+    this.#reader.args.area = this.area
+    try {
+      return this.#reader.next() ? this.#reader.args : null
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error
+      this.#broken = error.message
+      return null
+    }
+  }
+
+  /** Ends the connection if no further request can come, and all have been answered. */
+  #endIfOver(reply: ReplyWriter): void {
+    if (!this.#isIdle) return
+    if (this.#broken !== null) {
+      this.listener.statistics.protocolErrors++
+      this.listener.refuse(reply, `ERR Protocol error: ${this.#broken}`)
+      this.listener.onProtocolError(this.remote, this.#broken)
+    }
+    if (this.#broken !== null || this.#hasSentAll) this.end()
+  }
+
+  /** Whether no request is being executed. */
+  get #isIdle(): boolean {
+    return this.pipeline.isEmpty && !this.#task
+  }
+
+  /**
+   * Writes the available replies, and sends pending reads to the store. @returns false if the next request
+   * has to wait.
+   */
+  #advance(reply: ReplyWriter): boolean {
+    if (this.#answer !== null) {
+      const answer = this.#answer
+      this.#answer = null
+      this.#task = false
+      reply.protocol = this.protocol
+      this.listener.answer(reply, () => answer(reply))
+    }
+    return !this.#task && this.pipeline.advance(reply)
+  }
+
+  /**
+   * Executes a request or passes it to the pipeline. @returns false if it has to wait for earlier requests.
+   */
+  #take(args: Args, reply: ReplyWriter): boolean {
+    let admitted: Command | null = null
+    try {
+      const command = commandOf(args)
+      this.listener.admit(this, command, args)
+      refuseWhileSubscribed(this, command, args)
+      admitted = command
+      if (this.multi.isOpen && !MultiState.isAtOnce(command))
+        return this.#isIdle && this.#queue(command, args, reply)
+      const done =
+        command.serve === undefined
+          ? this.#add(command, args)
+          : this.#serve(command.name, command.serve, args, reply)
+      if (!done) return false
+      if (this.lastCommand !== command.name) this.lastCommand = command.name
+      return this.#taken(command.name === 'client')
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      const { message } = error
+      if (!this.#isIdle)
+        return message.startsWith('MOVED ') && this.pipeline.refuseNext(message) && this.#taken(false)
+      if (isBrowsers(args)) {
+        this.listener.onProtocolError(this.remote, 'a web page speaks here in the name of its reader')
+        this.kill()
+        return true
+      }
+      const atOnce = admitted !== null && MultiState.isAtOnce(admitted)
+      this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
+      return this.#taken(false)
+    }
+  }
+
+  /**
+   * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
+   * only to the next command other than CLIENT, or to the whole next transaction.
+   */
+  #taken(isClient: boolean): true {
+    this.listener.statistics.commands++
+    if (!isClient && !this.multi.isOpen) this.caching = null
+    return true
+  }
+
+  /** Passes a command on keys to the pipeline. @returns false if it has to wait for earlier requests. */
+  #add(command: SessionCommand, args: Args): boolean {
+    const absent = this.multi.watched.size === 0 ? null : absentAtWatch(this, command, args)
+    if (absent === null || absent.length === 0) return this.pipeline.add(command, args)
+    if (!this.#isIdle) return false
+    readWatched(this, { command, args: args.keep() }, absent)
+    return true
+  }
+
+  /** Queues a command until EXEC. @throws {ReplyError} it cannot be part of this transaction. */
+  #queue(command: SessionCommand, args: Args, reply: ReplyWriter): true {
+    if (command.isQueued?.(this.listener) === false)
+      throw new ReplyError('ERR Command not allowed inside a transaction')
+    const keys = keysOf(command, args)
+    if (keys.length > 0) this.listener.routeFor(this, command, keys)
+    this.multi.queue({ command, args: args.keep() })
+    reply.simple('QUEUED')
+    return true
+  }
+
+  /**
+   * Executes a command that concerns the connection or the server, after all earlier requests have been
+   * answered.
+   */
+  #serve(name: string, serve: Serve, args: Args, reply: ReplyWriter): boolean {
+    if (!this.#isIdle) return false
+    // A client that has switched replies off still gets push messages, which include subscription
+    // confirmations.
+    if (this.#isSilent && name.endsWith('subscribe')) {
+      this.say((message) => serve(this, args, message, false))
+      return true
+    }
+    const begun = reply.length
+    try {
+      const task = serve(this, args.keep(), reply, true)
+      if (task instanceof Promise) this.#start(task)
+    } catch (error) {
+      reply.rewind(begun)
+      throw this.listener.host.errorFor(error)
+    }
+    return true
+  }
+
+  #start(task: Promise<Answer>): void {
+    this.#task = true
+    const end = (answer: Answer) => {
+      this.#answer = answer
+      this.queue.wake()
+    }
+    const fail = (error: unknown) => {
+      const { message } = this.listener.host.errorFor(error)
+      end((reply) => this.listener.refuse(reply, message))
+    }
+    task.then(end, fail).catch(this.listener.onBug)
+  }
+
+  #flush(reply: ReplyWriter): void {
+    if (reply.length === 0) return
+    if (this.#isSilent) return reply.reset(false)
+    if (!this.#closed && !this.#socket.destroyed) {
+      this.listener.statistics.outputBytes += reply.length
+      this.#socket.write(reply.written)
+    }
+    // The kernel nearly always accepts all bytes immediately. If it has not, the socket still needs this
+    // buffer, so we must not reuse it.
+    reply.reset(this.#socket.writableLength > 0)
+    if (this.#socket.writableLength > 0) this.listener.unread.look(this)
+  }
+
+  /**
+   * Applies backpressure: stops reading from the socket while too many bytes of requests wait, and resumes
+   * later. It also updates the total of such bytes for all connections.
+   */
+  #balance(): void {
+    if (this.#closed) return
+    const bytes = this.inputBytes
+    this.listener.inputBytes += bytes - this.#countedInput
+    this.#countedInput = bytes
+    if (
+      this.listener.inputBytes > LIMITS.inputBytesMax &&
+      bytes > LIMITS.inputBytesMax / LIMITS.connectionsMax
+    ) {
+      this.listener.onProtocolError(
+        this.remote,
+        'too many bytes of requests wait in all connections together',
+      )
+      return this.kill()
+    }
+    const isUnread = this.#socket.writableLength > LIMITS.outputPauseBytes
+    const blocked = this.#held !== null || !this.#isIdle || this.#isQueued || isUnread
+    const bytesMax = isUnread ? LIMITS.pipelineBytesMax : LIMITS.inputPauseBytes
+    const pause = this.#ending || (blocked && bytes > bytesMax)
+    if (pause === this.#paused) return
+    this.#paused = pause
+    this.#socket.setTimeout((pause && isUnread) || this.#hasSentAll ? LIMITS.deadlockMs : 0)
+    if (pause) this.#socket.pause()
+    else this.#socket.resume()
+  }
+
+  say(write: (reply: ReplyWriter) => void): void {
+    if (this.#closed || this.#ending) return
+    // Earlier replies may still be in the shared reply buffer. Append the message there, so that it does not
+    // overtake them.
+    if (this.#working && !this.#isSilent) return write(this.listener.reply)
+    const reply = new ReplyWriter(256)
+    reply.protocol = this.protocol
+    write(reply)
+    this.#socket.write(reply.written)
+    if (this.#socket.writableLength > LIMITS.outputBytesMax) this.kill()
+    else if (this.#socket.writableLength > 0) this.listener.unread.look(this)
+  }
+
+  reset(): void {
+    this.multi.clear()
+    this.name = ''
+    this.protocol = 2
+    if (this.#replies === 'none') this.setReplies('all')
+    this.readOnly = false
+    this.area = areaOf(0)
+    this.listener.tracking.end(this)
+    this.principal = this.listener.access.initial
+    this.listener.channels.forget(this)
+  }
+
+  end(): void {
+    if (this.#ending) return
+    this.#ending = true
+    this.listener.ports.nextIteration(() => {
+      this.#socket.end()
+      if (this.#hasSentAll) return // the socket closes once the last reply has left
+      // Discard what the client still sends, so that it cannot keep the connection open.
+      this.#socket.resume()
+      this.listener.ports.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
+    })
+  }
+
+  kill(): void {
+    this.#socket.destroy()
+    this.#onClose()
+  }
+}

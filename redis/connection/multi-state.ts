@@ -1,0 +1,89 @@
+/** The commands that a connection has queued since MULTI, and the keys that it watches. */
+import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
+import { countedKeyBytes } from '../../protocol/limits.ts'
+import type { Command, Request } from '../command.ts'
+import { LIMITS } from '../listener/settings.ts'
+import type { TimeBudget } from '../lua/time-budget.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
+
+/** The estimated memory overhead of a queued command, in addition to its arguments. */
+const CALL_BYTES = 256
+
+/** Commands that are never queued: they are executed immediately, even inside MULTI. */
+const AT_ONCE = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
+
+/** A version that no key has. A key that is watched with it counts as changed. */
+const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
+
+export class MultiState<Known extends Command> {
+  isOpen = false
+  /** The time budget that all SCRIPT LOAD commands of the current EXEC share. Null outside EXEC. */
+  loadTime: TimeBudget | null = null
+  /** True if a command could not be queued. EXEC then fails. */
+  isSpoilt = false
+  calls: Request<Known>[] = []
+  bytes = 0
+  #argumentCount = 0
+  readonly watched = new Map<Key, Seq | null>()
+  watchedBytes = 0
+
+  static isAtOnce(command: Command): boolean {
+    return AT_ONCE.has(command.name)
+  }
+
+  /**
+   * Records that a request was refused, so that the open transaction, if any, fails at EXEC. If the refused
+   * request is EXEC itself, the transaction ends.
+   *
+   * @returns the error for the client.
+   */
+  refuse(args: Args, error: string): string {
+    if (this.isOpen) this.isSpoilt = true
+    if (args.length(0) !== 'exec'.length || args.lower(0) !== 'exec') return error
+    this.clear()
+    return `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}`
+  }
+
+  /** Queues a command. @throws {ReplyError} the transaction would be too long. */
+  queue(call: Request<Known>): void {
+    const bytes = this.bytes + CALL_BYTES + call.args.byteLength
+    if (bytes > LIMITS.queuedBytesMax)
+      throw new ReplyError(`ERR a transaction has at most ${LIMITS.queuedBytesMax} bytes`)
+    const argumentCount = this.#argumentCount + call.args.count
+    if (this.calls.length >= LIMITS.queuedMax || argumentCount > LIMITS.argumentsMax)
+      throw new ReplyError(
+        `ERR a transaction has at most ${LIMITS.queuedMax} commands with ${LIMITS.argumentsMax} arguments together`,
+      )
+    this.bytes = bytes
+    this.#argumentCount = argumentCount
+    this.calls.push(call)
+  }
+
+  /** A key that is watched already keeps its first version. */
+  watch(key: Key, version: Seq | null): void {
+    if (this.watched.has(key)) return
+    this.watched.set(key, version)
+    this.watchedBytes += countedKeyBytes([key])
+  }
+
+  /** Records that a watched key has changed, so that EXEC does nothing whatever becomes of the key. */
+  noteChange(key: Key): void {
+    this.watched.set(key, CHANGED)
+  }
+
+  unwatch(): void {
+    this.watched.clear()
+    this.watchedBytes = 0
+  }
+
+  /** Ends the transaction, and forgets the watched keys. */
+  clear(): void {
+    this.isOpen = false
+    this.isSpoilt = false
+    this.calls = []
+    this.bytes = 0
+    this.#argumentCount = 0
+    this.unwatch()
+  }
+}

@@ -1,0 +1,472 @@
+/**
+ * The only path from a connection to the keys. Each command on keys, alone or in a transaction, becomes part
+ * of a batch. `#send` passes every batch to the store, and `#show` writes every reply.
+ *
+ * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
+ * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
+ */
+import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
+import { ERRORS } from '../../protocol/errors.ts'
+import type { ChainId, Key } from '../../protocol/ids.ts'
+import { type Command, checkKeySizes, isWrite, keysOf } from '../command.ts'
+import type { Holding } from '../listener/reply-memory.ts'
+import { LIMITS } from '../listener/settings.ts'
+import {
+  type KeyedRequest,
+  keptRead,
+  type Outcome,
+  outcomeOf,
+  readOf,
+  runWithoutKeys,
+  type Work,
+  writeOf,
+} from '../programs/store-operations.ts'
+import { isTracked } from '../pubsub/tracking.ts'
+import { ReplyError, TOO_MUCH } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
+import type { WriteLane } from '../routing/redis-store.ts'
+import type { Route } from '../routing/topology.ts'
+import { type InputPositions, RefusedWrites } from './refused-writes.ts'
+import type { Done, ListenerServices, RedisSession, Transaction } from './session.ts'
+import { failureText } from './store-errors.ts'
+
+interface GrowingWork extends Work {
+  readonly requests: KeyedRequest[]
+  readonly keys: Key[]
+}
+
+/** A group of requests that passes through the pipeline together. */
+interface Batch extends GrowingWork {
+  /** Null if the requests name no key. This server then runs them locally. */
+  readonly chain: ChainId | null
+  /** If true, the batch is ordered among the writes at the head. Otherwise any replica can answer it. */
+  readonly isAtHead: boolean
+  readonly transaction: Transaction | null
+  isSent: boolean
+  outcome: Outcome | null
+  /**
+   * Accounts for the memory of a read's result until its reply is written, because that memory is limited for
+   * all connections together.
+   */
+  held: Holding | null
+  /** The error replies for the refused requests that directly follow this batch. */
+  refusals: string[] | null
+  /**
+   * Counts how often this read was sent again. A read of a large collection can pause and return unfinished
+   * (long-reads.ts).
+   */
+  tries: number
+}
+
+const REFUSALS_IN_ROW_MAX = 16
+/**
+ * A read of a large collection is sent again each time that it pauses, and fails after this many tries. The
+ * limit is high, because a proxy may spread its tries over all replicas.
+ */
+const TRIES_MAX = 48
+/**
+ * If a collection changes during a long read of it, the read must restart. That counts as this many tries
+ * toward `TRIES_MAX`.
+ */
+const TRIES_PER_CHANGE = 12
+
+export class Pipeline {
+  readonly #session: RedisSession
+  readonly #listener: ListenerServices
+  readonly #answered: () => void
+  readonly #lane: WriteLane
+  readonly #refused: RefusedWrites
+  /**
+   * The batches that accept no more requests, oldest first. Either they are all writes, which have already
+   * been sent, or they are all reads, which are sent one batch at a time.
+   */
+  #batches: Batch[] = []
+  /** The batch that further reads may join. */
+  #growing: Batch | null = null
+  #readKeysMax: number = LIMITS.readKeysFirst
+  /** The number of reads that were sent to the head since the last write. */
+  #readsInRow = 0
+
+  /** `answered` is called from inside the store, so it must not call the store. */
+  constructor(session: RedisSession, input: InputPositions, answered: () => void) {
+    this.#session = session
+    this.#listener = session.listener
+    this.#answered = answered
+    this.#lane = session.listener.store.openLane()
+    this.#refused = new RefusedWrites(input)
+  }
+
+  get isEmpty(): boolean {
+    return this.#growing === null && this.#batches.length === 0
+  }
+
+  /** Whether the last request was a read that further reads may join. */
+  get isGathering(): boolean {
+    return this.#growing !== null
+  }
+
+  /** Whether `advance` has more to do. */
+  get hasMore(): boolean {
+    const first = this.#batches[0]
+    return first !== undefined && (!first.isSent || first.outcome !== null)
+  }
+
+  clear(): void {
+    for (const { held } of this.#batches) held?.end()
+    this.#batches = []
+    this.#growing = null
+  }
+
+  /**
+   * Adds a command on keys to the pipeline.
+   *
+   * @returns false if it has to wait for earlier requests.
+   * @throws {ReplyError} another server has to answer it, or no server can.
+   */
+  add(command: Command, args: Args): boolean {
+    const keys = keysOf(command, args)
+    if (keys.length === 0)
+      return this.isEmpty && this.#startAlone(this.#workOf({ command, args: args.keep(), keys }), null)
+    const { chain, isWriter } = this.#route(command, keys)
+    const last = this.#batches.at(-1)
+    if (isWrite(command)) {
+      if (!this.#mayGoToHead(chain)) return false
+      this.#readsInRow = 0
+    } else if (last?.isAtHead) {
+      // This read directly follows a write, so the client believes that this server is the head (the Redis
+      // master) for the key. This server is not the head, so redirect the client, which then updates its slot
+      // map.
+      if (!isWriter && !this.#session.readOnly && !this.#listener.proxies)
+        throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
+      if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
+      this.#readsInRow++
+    } else return this.#addRead(command, args, keys, chain)
+    return this.#start(batchOf(this.#workOf({ command, args, keys }), chain, true))
+  }
+
+  /** Adds a transaction. The pipeline must be empty. @throws {ReplyError} see `add`. */
+  addTransaction(transaction: Transaction): void {
+    const { watched, isTracked } = transaction
+    const requests = transaction.requests.map(({ command, args }) => ({
+      command,
+      args,
+      keys: keysOf(command, args),
+    }))
+    const keys = [...new Set([...requests.flatMap((request) => request.keys), ...watched.keys()])]
+    checkKeySizes(keys)
+    this.#startAlone({ requests, keys, watched, isTracked }, transaction)
+  }
+
+  /**
+   * Stops adding reads to the current batch, so that it can be sent.
+   * @returns false if there is no such batch.
+   */
+  close(): boolean {
+    if (this.#growing === null) return false
+    this.#batches.push(this.#growing)
+    this.#growing = null
+    return true
+  }
+
+  /**
+   * Queues an error reply after the replies of the pending writes, so that later requests need not wait for
+   * these writes. Otherwise, after slots have moved, each `MOVED` in a pipeline would cost the time of one
+   * commit.
+   *
+   * @returns false if the request has to wait.
+   */
+  refuseNext(text: string): boolean {
+    const last = this.#batches.at(-1)
+    if (!last?.isAtHead) return false
+    last.refusals ??= []
+    if (last.refusals.length >= REFUSALS_IN_ROW_MAX) return false
+    last.refusals.push(text)
+    return true
+  }
+
+  /**
+   * Sends the next batch of reads, and writes the available replies until the buffer needs flushing.
+   *
+   * @returns false if no further request may be added until the store has answered.
+   */
+  advance(reply: ReplyWriter): boolean {
+    const batches = this.#batches
+    const first = batches[0]
+    if (first === undefined) return true
+    if (!first.isSent) this.#send(first)
+    if (first.outcome === null) return first.isAtHead && first.transaction === null
+    if (isUnfinished(first, first.outcome)) return this.#tryAgain(first)
+    if (maySucceedApart(first, first.outcome)) {
+      first.held?.end()
+      const { requests, chain, isTracked } = first
+      batches.splice(0, 1, ...requests.map((request) => batchOf(this.#workOf(request, isTracked), chain)))
+      return true
+    }
+    let shown = 0
+    for (const batch of batches) {
+      if (batch.outcome === null || reply.length > LIMITS.outputPauseBytes) break
+      shown++
+      this.#show(batch, batch.outcome, reply)
+    }
+    batches.splice(0, shown)
+    if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
+      batches.unshift(restOf(first, first.outcome.count))
+    return true
+  }
+
+  /**
+   * Prepares to resend a read of a large collection that came back unfinished (long-reads.ts). After too many
+   * tries, the read is refused instead.
+   */
+  #tryAgain(batch: Batch): true {
+    batch.held?.end()
+    batch.held = null
+    batch.tries += batch.outcome?.type === 'changed' ? TRIES_PER_CHANGE : 1
+    batch.isSent = batch.tries >= TRIES_MAX
+    batch.outcome = batch.isSent ? { type: 'refused', reason: TOO_MUCH } : null
+    return true
+  }
+
+  /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
+  #route(command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
+    this.#refused.check(keys)
+    try {
+      return this.#listener.routeFor(this.#session, command, keys)
+    } catch (error) {
+      if (error instanceof ReplyError && isWrite(command)) this.#refused.note(error.message, keys[0] as Key)
+      throw error
+    }
+  }
+
+  #workOf(request: KeyedRequest, tracked = isTracked(this.#session)): GrowingWork {
+    return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
+  }
+
+  /**
+   * Sends requests to their chain as a batch of their own. The pipeline must be empty. Requests without keys
+   * run at this server.
+   */
+  #startAlone(work: GrowingWork, transaction: Transaction | null): true {
+    if (work.keys.length > 0) {
+      // If any request writes, route all of them like that write, to the head. The head can answer the reads
+      // too.
+      const write = work.requests.find(({ command }) => isWrite(command))?.command
+      const { chain } = this.#route(write ?? { flags: [] }, work.keys)
+      return this.#start(batchOf(work, chain, write !== undefined, transaction))
+    }
+    const outcome = runWithoutKeys(work, this.#session)
+    if (typeof outcome === 'string') return this.#startAlone({ ...work, keys: [outcome] }, transaction)
+    const batch = batchOf(work, null, false, transaction)
+    this.#batches.push(batch)
+    this.#end(batch, outcome)
+    return true
+  }
+
+  /**
+   * Sends a batch immediately, because its request's arguments are still in the input buffer, which will be
+   * reused.
+   */
+  #start(batch: Batch): true {
+    this.#send(batch)
+    this.#batches.push(batch)
+    return true
+  }
+
+  #addRead(command: Command, args: Args, keys: Key[], chain: ChainId): boolean {
+    const batch = this.#growing
+    if (batch === null) {
+      this.#growing = batchOf(this.#workOf(keptRead(command, args, keys)), chain)
+      return true
+    }
+    // An EVALSHA may expand to a script of megabytes, so it starts a new batch.
+    if (batch.chain !== chain || command.complete !== undefined) return false
+    if (batch.keys.length + keys.length > this.#readKeysMax) return false
+    if (batch.isTracked !== isTracked(this.#session)) return false
+    batch.requests.push(keptRead(command, args, keys))
+    for (const key of keys) batch.keys.push(key)
+    return true
+  }
+
+  /** True if a request may be sent to the head now, while earlier writes are still in flight. */
+  #mayGoToHead(chain: ChainId): boolean {
+    const last = this.#batches.at(-1)
+    if (last === undefined) return this.#growing === null
+    // A user with too many writes in flight gets only one write at a time per connection. This leaves room
+    // for other users.
+    if (this.#listener.writesOnWay.isFull(this.#session.principal)) return false
+    return last.isAtHead && this.#lane.mayFollow(chain) && this.#batches.length < LIMITS.writesMax
+  }
+
+  /**
+   * True if this is a read of one small value, which may be sent to the head between pipelined writes.
+   * Otherwise the read waits for the earlier writes, and the later writes wait for the read. An application
+   * that mixes reads and writes on one connection would then get only one write per round trip.
+   */
+  #isSmallRead({ flags, group }: Command, chain: ChainId, keys: readonly Key[]): boolean {
+    const readsOneValue =
+      keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
+    if (!readsOneValue || this.#readsInRow >= LIMITS.readsBehindWriteMax) return false
+    const bytes = this.#listener.store.sizeAtHead(chain, keys[0] as Key)
+    return bytes !== null && bytes <= LIMITS.bytesBehindWriteMax
+  }
+
+  /** Gives a batch to the store. @throws {ReplyError} it is malformed or too long, and was not sent. */
+  #send(batch: Batch): void {
+    const session = this.#session
+    const { store, writesOnWay, heldReplies } = this.#listener
+    const chain = batch.chain as ChainId
+    batch.isSent = true
+    if (batch.isAtHead) {
+      const command = writeOf(batch, session)
+      const user = session.principal
+      writesOnWay.add(user, 1)
+      return this.#lane.write(chain, command, (result) => {
+        writesOnWay.add(user, -1)
+        this.#onResult(batch, command, withoutDoubt(batch, result))
+      })
+    }
+    const command = readOf(batch, session)
+    store.read(chain, command, (result) => {
+      // A connection that was closed meanwhile must not hold memory.
+      if (session.closed) return
+      batch.held = heldReplies.begin()
+      this.#onResult(batch, command, batch.held.values(result))
+    })
+  }
+
+  /**
+   * Handles the store's result for a batch. A replica calls this in the middle of its own work. So an error
+   * that concerns only this connection must not be thrown to the caller.
+   */
+  #onResult(
+    batch: Batch,
+    command: ReadCommand | WriteCommand,
+    result: ReadResult | WriteResult | Failure,
+  ): void {
+    try {
+      this.#end(batch, outcomeOf(command, result))
+    } catch (error) {
+      this.#session.giveUp(this.#listener.host.errorFor(error).message)
+    }
+  }
+
+  /**
+   * Does what must follow a finished batch: sends the pub/sub messages that it published, and records its
+   * writes for client-side caching. This happens even if the client has disconnected.
+   */
+  #end(batch: Batch, outcome: Outcome): void {
+    if (outcome.type === 'done') {
+      for (const message of outcome.messages) this.#listener.channels.publish(message)
+      if (this.#session.tracking !== null)
+        this.#listener.tracking.wrote(this.#session, outcome.changed, outcome.at)
+    }
+    batch.outcome = outcome
+    this.#answered()
+  }
+
+  /** Writes the replies of a batch, and remembers what the client has read. */
+  // Rule: multi-untracked
+  #show(batch: Batch, outcome: Outcome, reply: ReplyWriter): void {
+    const listener = this.#listener
+    const { requests, transaction } = batch
+    const begun = reply.length
+    if (outcome.type === 'refused') listener.refuse(reply, outcome.reason)
+    else if (outcome.type === 'failure')
+      for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
+        this.#showFailure(batch, keys[0] ?? null, outcome, reply)
+    else if (outcome.type === 'changed') reply.nullArray()
+    else {
+      if (transaction !== null) listener.answer(reply, () => transaction.show(outcome, reply))
+      else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
+      if (batch.isTracked) this.#track(outcome)
+    }
+    if (batch.refusals !== null) for (const text of batch.refusals) listener.refuse(reply, text)
+    if (batch.held === null) return
+    batch.held.end()
+    if (reply.length - begun > LIMITS.readBytesWanted) this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
+    else if (this.#readKeysMax < LIMITS.readKeysMax) this.#readKeysMax *= 2
+  }
+
+  #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
+    const text = failureText(failure, key, this.#listener.topology)
+    if (key !== null && requests.some(({ command }) => isWrite(command))) this.#refused.note(text, key)
+    this.#listener.refuse(reply, text)
+  }
+
+  #showOne({ requests }: Batch, index: number, done: Done, reply: ReplyWriter): void {
+    const begun = reply.length
+    this.#listener.answer(reply, () => done.show(index, reply))
+    if (requests[index]?.command.name !== 'get') return
+    if (reply.isNullAt(begun)) this.#listener.statistics.misses++
+    else this.#listener.statistics.hits++
+  }
+
+  /**
+   * Records the keys that the client has read, for client-side caching. If the same batch also changed such a
+   * key, the client's copy may already be stale, so it gets an invalidation at once.
+   */
+  #track({ read, changed, at }: Done): void {
+    const session = this.#session
+    const own = new Set(session.tracking?.noLoop ? [] : changed)
+    const [outdated, current] = [read.filter((key) => own.has(key)), read.filter((key) => !own.has(key))]
+    if (outdated.length > 0) this.#listener.tracking.invalidate(session, outdated)
+    if (current.length > 0) this.#listener.tracking.note(session, current, at)
+  }
+}
+
+function batchOf(
+  { requests, keys, watched, isTracked }: GrowingWork,
+  chain: ChainId | null,
+  isAtHead = false,
+  transaction: Transaction | null = null,
+): Batch {
+  const isSent = chain === null
+  return {
+    requests,
+    keys,
+    watched,
+    isTracked,
+    chain,
+    isAtHead,
+    transaction,
+    isSent,
+    outcome: null,
+    held: null,
+    refusals: null,
+    tries: 0,
+  }
+}
+
+/** Creates a batch of the reads that the replica has not answered yet. */
+function restOf({ requests: all, chain, isTracked }: Batch, answered: number): Batch {
+  const requests = all.slice(answered)
+  return batchOf({ requests, keys: requests.flatMap(({ keys }) => keys), watched: null, isTracked }, chain)
+}
+
+const isUnfinished = ({ transaction }: Batch, outcome: Outcome): boolean =>
+  transaction === null && (outcome.type === 'changed' || (outcome.type === 'done' && outcome.count === 0))
+
+/**
+ * True if a failed batch of reads should be retried as separate reads. The batch may have failed only because
+ * the reads were too much work together, or because one of them has a bad key or a slot that has moved.
+ */
+function maySucceedApart({ requests, transaction }: Batch, outcome: Outcome): boolean {
+  if (transaction !== null || requests.length === 1) return false
+  if (outcome.type !== 'failure') return outcome.type === 'refused'
+  return outcome.code === 'WRONG_CHAIN' || ERRORS[outcome.code].retry === 'never'
+}
+
+/**
+ * If a batch has only reads and fails with an unknown outcome, converts that failure to one that clients may
+ * retry. A read has no effect, so a retry is always safe.
+ */
+function withoutDoubt({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
+  const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
+  if (!isInDoubt || requests.some(({ command }) => isWrite(command))) return result
+  return {
+    type: 'failure',
+    code: 'OVERLOADED',
+    message: 'the head has changed while this read was under way',
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * The interfaces through which a Redis command uses its client's connection (the session) and the listener.
+ */
+
+import type { Principal } from '../../protocol/access.ts'
+import type { Key, Seq } from '../../protocol/ids.ts'
+import type { ProgramEffects, Watched } from '../../protocol/programs.ts'
+import type { WorkQueue } from '../../server/scheduler.ts'
+import type { Access } from '../access/logins.ts'
+import { type Command, fullName, type Request } from '../command.ts'
+import type { Cursors } from '../keys/scan-cursors.ts'
+import type { RedisPorts } from '../listener/ports.ts'
+import type { HeldReplies } from '../listener/reply-memory.ts'
+import type { Settings } from '../listener/settings.ts'
+import type { Statistics } from '../listener/statistics.ts'
+import type { ProgramHost } from '../programs/program-host.ts'
+import type { ChangeFollower } from '../pubsub/change-follower.ts'
+import type { Channels } from '../pubsub/channels.ts'
+import type { Tracking } from '../pubsub/tracking.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
+import type { RedisStore } from '../routing/redis-store.ts'
+import type { Route, Topology } from '../routing/topology.ts'
+import type { ClientState } from './client-state.ts'
+import type { MultiState } from './multi-state.ts'
+import type { WritesOnWay } from './writes-in-flight.ts'
+
+/** Writes the reply of an asynchronous command that has ended. */
+export type Answer = (reply: ReplyWriter) => void
+
+/**
+ * Executes a command that concerns the connection or the server. It writes the reply, or throws a
+ * `ReplyError`. If it has to wait, it returns a promise of its answer. In a transaction `mayWait` is false,
+ * and it must not wait.
+ */
+export type Serve = Serving<void> | Serving<Promise<Answer>>
+type Serving<Result> = (session: RedisSession, args: Args, reply: ReplyWriter, mayWait: boolean) => Result
+
+/**
+ * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. Otherwise it
+ * is a command on keys, and is sent to a replica.
+ */
+export interface SessionCommand extends Command {
+  readonly serve?: Serve
+  /** Whether it may be part of a transaction. Default: it may. */
+  readonly isQueued?: (listener: ListenerServices) => boolean
+}
+
+/**
+ * The outcome of a batch of requests that was executed. Individual requests may still have failed, each with
+ * its own error reply.
+ */
+export interface Done extends ProgramEffects {
+  readonly type: 'done'
+  /**
+   * The number of replies. It may be less than the number of requests, because a batch of independent reads
+   * can stop early.
+   */
+  readonly count: number
+  /** The commit point (a seq of the chain's log) whose state the replies show. */
+  readonly at: Seq
+  /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
+  show(index: number, reply: ReplyWriter): void
+}
+
+/**
+ * Commands on keys that run atomically and have one combined reply: the queued commands of an EXEC, or a
+ * WATCH.
+ */
+export interface Transaction {
+  readonly requests: readonly Request[]
+  readonly watched: Watched
+  /** True if the client may cache what these commands read. */
+  readonly isTracked: boolean
+  /** Writes the combined reply. It is called only if the commands were executed. */
+  show(done: Done, reply: ReplyWriter): void
+}
+
+export interface RedisSession extends ClientState {
+  readonly id: number
+  readonly remote: string
+  readonly local: string
+  readonly openedMs: number
+  readonly lastCommand: string
+  readonly lastActiveMs: number
+  readonly inputBytes: number
+  /** Bytes of replies that the client has not read. */
+  readonly heldBytes: number
+  readonly multi: MultiState<SessionCommand>
+  readonly pipeline: { addTransaction(transaction: Transaction): void }
+  readonly listener: ListenerServices
+  /** Gives this connection its share of the server's time. */
+  readonly queue: WorkQueue
+  /** Switches replies on or off, as CLIENT REPLY asks for. */
+  setReplies(mode: 'all' | 'none' | 'skip-next'): void
+  /** Returns to the state of a new connection. */
+  reset(): void
+  /** Closes the connection after the replies that are written. */
+  end(): void
+  /** Closes the connection immediately. */
+  kill(): void
+  /** Closes the connection soon, and logs the reason. */
+  giveUp(reason: string): void
+}
+
+export interface ListenerServices {
+  readonly ports: RedisPorts
+  readonly host: ProgramHost
+  readonly store: RedisStore
+  readonly topology: Topology
+  readonly access: Access
+  readonly statistics: Statistics
+  readonly settings: Settings
+  readonly version: string
+  /** True if the listener forwards requests for keys of other servers. */
+  readonly proxies: boolean
+  readonly port: number
+  readonly sessions: Iterable<RedisSession>
+  readonly sessionCount: number
+  /**
+   * Returns a user's SCAN cursors. They are kept per user, so that one user's scans cannot evict those of
+   * another.
+   */
+  cursorsOf(principal: Principal): Cursors
+  readonly commands: ReadonlyMap<string, SessionCommand>
+  readonly channels: Channels
+  readonly heldReplies: HeldReplies
+  readonly writesOnWay: WritesOnWay
+  readonly events: { classes: string }
+  readonly tracking: Tracking
+  readonly changes: ChangeFollower
+  /** Called with an error that is a bug of ours. */
+  readonly onBug: (error: unknown) => void
+  wallMs(): number
+  /** Answers with an error, and counts it. */
+  refuse(reply: ReplyWriter, text: string): void
+  /**
+   * Calls `write`, which writes one reply. If it throws a `ReplyError`, the error replaces its partial
+   * output.
+   */
+  answer(reply: ReplyWriter, write: () => void): void
+  /** Finds the chain of these keys. @throws {ReplyError} another server has to answer, or no server can. */
+  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route
+}
+
+/** Whether clients see this server as a replica. */
+export const isReplica = ({ listener, follows }: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
+  !listener.proxies && (follows || !listener.topology.leadsAny)
+
+/**
+ * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all
+ * keys, so its clients must not switch to their cluster mode.
+ */
+export const modeOf = ({ proxies }: ListenerServices): string => (proxies ? 'standalone' : 'cluster')
+
+/** @throws {ReplyError} this is a proxy, which refuses cluster commands as a standalone server does. */
+export function needsCluster({ proxies }: ListenerServices): void {
+  if (proxies) throw new ReplyError('ERR This instance has cluster support disabled')
+}
+
+/**
+ * Refuses most commands while a RESP2 client is subscribed, because it cannot distinguish a reply from a
+ * message.
+ */
+export function refuseWhileSubscribed(session: RedisSession, command: Command, args: Args): void {
+  if (session.protocol === 3 || !session.isSubscribed) return
+  if (/^([ps]?(un)?subscribe|ping|quit|reset)$/.test(command.name)) return
+  throw new ReplyError(
+    `ERR Can't execute '${fullName(command, args)}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+  )
+}

@@ -1,0 +1,139 @@
+/** Patterns of KEYS, SCAN and CONFIG GET: `*`, `?`, `[a-z]`, `[^a]`, and `\` before a literal character. */
+import { ReplyError } from '../resp/reply-error.ts'
+import type { Args } from '../resp/request-reader.ts'
+
+/** Longest pattern that a client may send. */
+export const PATTERN_BYTES_MAX = 1024
+
+/**
+ * After this many steps of backtracking, matching switches to an algorithm that is usually slower, but has a
+ * bounded cost. Most patterns need far fewer steps.
+ */
+const SIMPLE_STEPS = 4096
+
+/** Whether the whole text matches. Long patterns cost at most text length × pattern length / 32. */
+export function matchesGlob(pattern: string, text: string): boolean {
+  let [p, t] = [0, 0]
+  // After a mismatch, backtrack to the last `*`, and let it match one more character.
+  let [star, mark] = [-1, 0]
+  for (let steps = 0; steps < SIMPLE_STEPS; ) {
+    if (pattern[p] === '*') {
+      star = p++
+      mark = t
+      continue
+    }
+    if (t === text.length && p >= pattern.length) return true
+    const next = t < text.length ? matchOne(pattern, p, text.charCodeAt(t)) : -1
+    // A character class costs one step for each of its characters.
+    if (star >= 0) steps += Math.max(1, (next < 0 ? ~next : next) - p)
+    if (next >= 0) {
+      p = next
+      t++
+    } else if (star >= 0 && mark < text.length) {
+      p = star + 1
+      t = ++mark
+    } else return false
+  }
+  // The pattern matches up to the last `*` that we reached. More backtracking could take quadratic time, so
+  // match the rest with the algorithm that has a bounded cost.
+  return matchesAllAtOnce(pattern.slice(star), text.slice(mark))
+}
+
+const WORD_BITS = 32
+
+/**
+ * Follows all possible matches at the same time (the Shift-And algorithm of Baeza-Yates and Gonnet). The
+ * pattern is a sequence of positions that match one character each. Bit `n` of `reached` is set if the text
+ * so far matches the first `n` positions.
+ */
+function matchesAllAtOnce(pattern: string, text: string): boolean {
+  const { starts, starred } = positionsOf(pattern)
+  const bitsOf = (positions: readonly number[]): Uint32Array => {
+    const bits = new Uint32Array(Math.floor(starts.length / WORD_BITS) + 1)
+    for (const position of positions) {
+      const word = Math.floor(position / WORD_BITS)
+      bits[word] = (bits[word] ?? 0) | (1 << (position % WORD_BITS))
+    }
+    return bits
+  }
+  const [reached, stars, takersOf] = [bitsOf([0]), bitsOf(starred), new Map<number, Uint32Array>()]
+  for (let t = 0; t < text.length; t++) {
+    const code = text.charCodeAt(t)
+    const takers =
+      takersOf.get(code) ??
+      bitsOf([...starts.keys()].filter((position) => matchOne(pattern, starts[position] ?? 0, code) >= 0))
+    takersOf.set(code, takers)
+    let carried = 0
+    for (let i = 0; i < reached.length; i++) {
+      const before = reached[i] ?? 0
+      const taken = before & (takers[i] ?? 0)
+      reached[i] = (taken << 1) | carried | (before & (stars[i] ?? 0))
+      carried = taken >>> (WORD_BITS - 1)
+    }
+  }
+  const last = reached[Math.floor(starts.length / WORD_BITS)] ?? 0
+  return ((last >>> (starts.length % WORD_BITS)) & 1) === 1
+}
+
+/**
+ * Splits a pattern into elements that each match one character, such as `a`, `?` or `[a-z]`. `starts` has the
+ * index in the pattern of each element. `starred` has the numbers of the elements that follow a `*`.
+ */
+function positionsOf(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
+  const [starts, starred]: [number[], number[]] = [[], []]
+  for (let at = 0; at < pattern.length; ) {
+    if (pattern[at] === '*') {
+      starred.push(starts.length)
+      at++
+    } else {
+      starts.push(at)
+      const next = matchOne(pattern, at, 0)
+      at = next < 0 ? ~next : next
+    }
+  }
+  return { starts, starred }
+}
+
+/**
+ * Matches one character against the pattern element at index `at`, which must not be `*`.
+ * @returns the index of the next element. If the character does not match, it returns the complement (`~`) of
+ * that index, which is negative.
+ */
+function matchOne(pattern: string, at: number, code: number): number {
+  const c = pattern[at]
+  if (c === '?') return at + 1
+  if (c === '[') return matchClass(pattern, at + 1, code)
+  const literal = c === '\\' && at + 1 < pattern.length ? at + 1 : at
+  return pattern.charCodeAt(literal) === code ? literal + 1 : ~(literal + 1)
+}
+
+function matchClass(pattern: string, start: number, code: number): number {
+  let at = start
+  const negated = pattern[at] === '^'
+  if (negated) at++
+  let found = false
+  for (; at < pattern.length && pattern[at] !== ']'; at++) {
+    if (pattern[at] === '\\' && at + 1 < pattern.length) {
+      at++
+      if (pattern.charCodeAt(at) === code) found = true
+    } else if (pattern[at + 1] === '-' && at + 2 < pattern.length) {
+      const [a, b] = [pattern.charCodeAt(at), pattern.charCodeAt(at + 2)]
+      if (code >= Math.min(a, b) && code <= Math.max(a, b)) found = true
+      at += 2
+    } else if (pattern.charCodeAt(at) === code) found = true
+  }
+  const end = Math.min(at + 1, pattern.length)
+  return found === negated ? ~end : end
+}
+
+/** Returns the literal prefix that every match of the pattern has. */
+export function prefixOf(pattern: string): string {
+  const special = pattern.search(/[*?[\\]/)
+  return special < 0 ? pattern : pattern.slice(0, special)
+}
+
+/** Reads an argument that is a pattern. @throws {ReplyError} it is too long. */
+export function patternAt(args: Args, index: number): string {
+  if (args.length(index) <= PATTERN_BYTES_MAX) return args.text(index)
+  throw new ReplyError(`ERR the pattern has more than ${PATTERN_BYTES_MAX} bytes`)
+}

@@ -1,0 +1,192 @@
+/**
+ * Lists and counts the keys that a connection can see. A client of a proxy sees all keys. Any other client
+ * sees only the keys of some of this server's chains. The keys are read with the client library's scan, which
+ * continues correctly when slots move.
+ */
+import { endOfPage, type Scanned, scanAll } from '../../client/scan.ts'
+import { type ChainConfig, lastMoveOf } from '../../protocol/chain-config.ts'
+import type { ReadCommand, ReadResult } from '../../protocol/commands.ts'
+import { ERRORS, StoreError } from '../../protocol/errors.ts'
+import { asKey, type ChainId, type Key } from '../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
+import {
+  ALL_SLOTS,
+  commonRanges,
+  rangesHave,
+  rangesHaveAll,
+  type SlotRange,
+  slotOf,
+} from '../../protocol/slots.ts'
+import { readableWithin } from '../access/permissions.ts'
+import { isReplica, type ListenerServices, type RedisSession } from '../connection/session.ts'
+import { failureText } from '../connection/store-errors.ts'
+import { ReplyError, SLOT_DOWN } from '../resp/reply-error.ts'
+import { ask, mapOf, slotsOf } from '../routing/client-adapter.ts'
+import type { Route } from '../routing/topology.ts'
+import { endOfDatabase, inDatabase, isOfOthers, NUMBERED } from './databases.ts'
+
+export interface KeyRange {
+  readonly slots: readonly SlotRange[]
+  /** Only keys with this prefix are read. Default: all keys. */
+  readonly prefix?: string
+  /** The scan starts after this key. Default: at the first key. */
+  readonly after?: Key | null
+  /** An estimate of how many keys the caller will take. Default: all. */
+  readonly count?: number
+  /**
+   * True if `slots` comes from a client's SCAN cursor. If these slots have moved to another server, a retry
+   * with the same cursor cannot succeed.
+   */
+  readonly hasCursor?: boolean
+}
+
+export const PAGE_KEYS = 1000
+/**
+ * A command such as SCAN retries while slots move between chains. It gives up if the chains still report a
+ * move after this long.
+ */
+export const MOVE_PATIENCE_MS = 10_000
+const PAGE_KEYS_MIN = 16
+const ALL = asKey('')
+
+/** Returns the chains whose keys this connection sees in commands such as KEYS and SCAN. */
+export function shownRoutes(session: Pick<RedisSession, 'listener' | 'follows'>): readonly Route[] {
+  const { routes } = session.listener.topology
+  if (session.listener.proxies) return routes
+  return routes.filter(({ isHead, isReader }) => (isReplica(session) ? isReader && !isHead : isHead))
+}
+
+export const shownSlots = (session: RedisSession): readonly SlotRange[] =>
+  session.listener.proxies ? ALL_SLOTS : slotsOf(shownRoutes(session).map(({ config }) => config))
+
+/** Finds the chains that have these slots now. @throws {ReplyError} this server cannot read all of them. */
+function chainsOf(
+  { store, proxies }: ListenerServices,
+  { slots, hasCursor = false }: KeyRange,
+): ChainConfig[] {
+  const owners = store.chains.filter((config) => commonRanges(config.slots, slots).length > 0)
+  if (!rangesHaveAll(slotsOf(owners), slots)) throw new ReplyError(SLOT_DOWN)
+  if (proxies || owners.every(({ members }) => members.some(({ server }) => server === store.id)))
+    return owners
+  if (hasCursor) throw new ReplyError('ERR some slots have left this server during the scan; begin it again')
+  throw new ReplyError('TRYAGAIN some slots have just left this server')
+}
+
+const readPage = ({ store }: ListenerServices, chain: ChainId, command: ReadCommand): Promise<ReadResult> =>
+  ask<ReadResult>(store, (done) => store.read(chain, command, done))
+
+/**
+ * Converts a store error during a read, which is safe to retry, to an error reply. Other errors are returned
+ * unchanged.
+ */
+export function asReplyError({ topology }: ListenerServices, error: unknown): unknown {
+  if (!(error instanceof StoreError)) return error
+  const { message } = error
+  const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
+  return new ReplyError(failureText({ type: 'failure', code, message }, null, topology))
+}
+
+/** Reads the keys of all databases in byte order, under their names in the store. */
+export async function* storedKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
+  const { listener, queue } = session
+  const { slots, after: from = null, count = PAGE_KEYS } = range
+  const prefix = asKey(range.prefix ?? '')
+  // Keys are spread evenly, so each chain is asked for a little more than its share.
+  const share = Math.ceil((1.5 * count) / Math.max(1, chainsOf(listener, range).length))
+  const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
+  const scan = scanAll(
+    mapOf(listener.store, () => chainsOf(listener, range).map(({ chain }) => chain)),
+    (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
+    { timers: listener.ports.timers, patienceMs: MOVE_PATIENCE_MS, from },
+  )
+  try {
+    for await (const item of scan) {
+      if (queue.isOver) await queue.pause()
+      if (session.closed) return
+      if (slots === ALL_SLOTS || rangesHave(slots, slotOf(item.key))) yield item
+    }
+  } catch (error) {
+    throw asReplyError(listener, error)
+  }
+}
+
+/**
+ * Reads the keys of the session's database in byte order. It examines only keys that the user may read, so
+ * that neither cursors nor timing reveal how many other keys exist.
+ */
+export async function* databaseKeys(session: RedisSession, range: KeyRange): AsyncGenerator<Scanned> {
+  const skipsOthers = session.listener.proxies && session.area === ''
+  let after = range.after ?? null
+  for (const prefix of readableWithin(session.principal, asKey(session.area + (range.prefix ?? '')))) {
+    if (after !== null && prefix < after && !after.startsWith(prefix)) continue
+    for (let other: Key | null = null; ; after = endOfDatabase(other)) {
+      other = null
+      for await (const item of storedKeys(session, { ...range, prefix, after })) {
+        if (skipsOthers && isOfOthers(item.key)) {
+          other = item.key
+          break
+        }
+        yield item
+      }
+      if (other === null) break
+    }
+  }
+}
+
+/**
+ * The greatest possible key. To get only a chain's key count, we start a scan after this key. That scan finds
+ * no keys, so it never has to ask the head whether a key has expired.
+ */
+const LAST_KEY = asKey('\xff'.repeat(KEY_BYTES_MAX))
+
+/**
+ * Asks the chains for their key counts, without reading all keys. Returns null if a chain does not know its
+ * count because slots are moving, or if a database other than 0 has keys.
+ */
+export async function totalOfChains(session: RedisSession): Promise<number | null> {
+  const { listener } = session
+  const countIn = async (config: ChainConfig) => {
+    const pageOf = (prefix: Key, after: Key | null) => {
+      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastMoveOf(config) } as const
+      return readPage(listener, config.chain, command).catch((error: unknown) => {
+        if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
+        throw asReplyError(listener, error)
+      })
+    }
+    const [page, numbered] = await Promise.all([
+      pageOf(ALL, LAST_KEY),
+      listener.proxies ? pageOf(NUMBERED, null) : null,
+    ])
+    const hasOthers = listener.proxies && (numbered?.type !== 'page' || endOfPage(numbered) !== null)
+    return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
+  }
+  return sumOf(await Promise.all(chainsOf(listener, { slots: shownSlots(session) }).map(countIn)))
+}
+
+/** Returns the number of keys according to this server's own replicas, or null if they do not know it. */
+export function totalHere(session: RedisSession): number | null {
+  if (session.listener.proxies) return null
+  return sumOf(shownRoutes(session).map(({ chain }) => session.listener.store.keyCount(chain)))
+}
+
+const sumOf = (counts: readonly (number | null)[]): number | null =>
+  counts.reduce<number | null>((sum, count) => (sum === null || count === null ? null : sum + count), 0)
+
+/**
+ * Counts the keys of each database. Returns null if that would need a scan of more than `scannedMax` keys.
+ */
+export async function countsByDatabase(
+  session: RedisSession,
+  scannedMax: number,
+): Promise<ReadonlyMap<string, number> | null> {
+  const total = await totalOfChains(session)
+  if (total !== null) return new Map([['0', total]])
+  const counts = new Map<string, number>()
+  let scanned = 0
+  for await (const { key } of storedKeys(session, { slots: shownSlots(session) })) {
+    if (++scanned > scannedMax) return null
+    const database = session.listener.proxies ? inDatabase(key).database : '0'
+    counts.set(database, (counts.get(database) ?? 0) + 1)
+  }
+  return counts
+}

@@ -1,0 +1,22 @@
+/**
+ * Distinguishes exceptions that must stop the server from those that only fail a request. An exception in a
+ * Redis command is harmless, because the command collects its changes in a private buffer. An exception in
+ * the store is fatal, because it may leave the store half changed.
+ */
+import { InvariantViolation } from '../../protocol/invariants.ts'
+
+const ofStore = new WeakSet<object>()
+
+/** Calls the store or a replica, and marks any exception from it as fatal. */
+export function inStore<T>(call: () => T): T {
+  try {
+    return call()
+  } catch (thrown) {
+    const error = thrown instanceof Object ? thrown : new Error(String(thrown))
+    ofStore.add(error)
+    throw error
+  }
+}
+
+export const isFatal = (error: unknown): boolean =>
+  error instanceof InvariantViolation || (error instanceof Object && ofStore.has(error))

@@ -1,0 +1,258 @@
+/**
+ * The Redis listener of a data server. It speaks RESP2 and RESP3, and presents the cluster as a Redis
+ * Cluster. Its requests to the store take the same path as those of native clients.
+ */
+
+import { ownerOf, type Principal } from '../../protocol/access.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { SLOT_COUNT } from '../../protocol/slots.ts'
+import { HeldBytes } from '../../transport/held-bytes.ts'
+import { UserShares } from '../../transport/user-shares.ts'
+import { type Access, OPEN_ACCESS } from '../access/logins.ts'
+import { mayStaySubscribed, refusalOf } from '../access/permissions.ts'
+import { type Command, isWrite } from '../command.ts'
+import { Connection, type ConnectionListener } from '../connection/connection.ts'
+import { WritesOnWay } from '../connection/writes-in-flight.ts'
+import { Cursors } from '../keys/scan-cursors.ts'
+import type { ProgramHost } from '../programs/program-host.ts'
+import { ChangeFollower } from '../pubsub/change-follower.ts'
+import { Channels } from '../pubsub/channels.ts'
+import { KeyspaceEvents } from '../pubsub/keyspace-events.ts'
+import { Tracking } from '../pubsub/tracking.ts'
+import { COMMANDS } from '../registry.ts'
+import { ReplyError, ReplyTooLong } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import type { Args } from '../resp/request-reader.ts'
+import type { RedisStore } from '../routing/redis-store.ts'
+import { type Route, Topology } from '../routing/topology.ts'
+import type { ClientSocket, RedisPorts } from './ports.ts'
+import { HeldReplies } from './reply-memory.ts'
+import { LIMITS, type Settings, settingsOf } from './settings.ts'
+import { Statistics } from './statistics.ts'
+import { UnauthenticatedClients, type UnauthenticatedLimits } from './unauthenticated-clients.ts'
+
+export interface ListenerOptions {
+  readonly store: RedisStore
+  readonly host: string
+  /**
+   * The state for running batches of Redis commands (programs), such as the script cache. The listener shares
+   * it with this server's replicas.
+   */
+  readonly programs: ProgramHost
+  /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
+  readonly proxies?: boolean
+  readonly access?: Access
+  /** Default: 10,000. One user may take half of the connections that other users leave free. */
+  readonly connectionsMax?: number
+  /**
+   * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.
+   */
+  readonly unauthenticated?: UnauthenticatedLimits
+  /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
+  readonly unreadBytesMax?: number
+  /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
+  readonly heldRepliesBytesMax?: number
+  /** The memory limit for tracking the keys that caching clients have read. Default: 256 MiB. */
+  readonly trackedBytesMax?: number
+  /** Version of Catenary. */
+  readonly version: string
+  readonly onProtocolError: (remote: string, reason: string) => void
+  /** Called with a violated invariant or an error of the store. The server must not go on. */
+  readonly onBug: (error: unknown) => void
+}
+
+/**
+ * The Redis listener, independent of real sockets. node-listener.ts or the simulator passes sockets to
+ * `accept`.
+ */
+export class Listener implements ConnectionListener {
+  readonly ports: RedisPorts
+  readonly host: ProgramHost
+  /** The port that clients use. The code that opens the socket sets it. */
+  port = 0
+  readonly store: RedisStore
+  readonly topology: Topology
+  readonly access: Access
+  readonly statistics = new Statistics()
+  readonly writesOnWay = new WritesOnWay()
+  readonly version: string
+  readonly proxies: boolean
+  readonly commands = COMMANDS
+  readonly reply = new ReplyWriter()
+  inputBytes = 0
+  readonly onProtocolError: (remote: string, reason: string) => void
+  readonly onBug: (error: unknown) => void
+  /** True if the cluster has no users. Every request is then allowed without a check. */
+  readonly #isOpen: boolean
+  readonly #cursors = new WeakMap<Principal, Cursors>()
+  readonly channels: Channels
+  readonly changes: ChangeFollower
+  readonly events: KeyspaceEvents
+  readonly tracking: Tracking
+  readonly unread: HeldBytes
+  readonly unauthenticated: UnauthenticatedClients
+  readonly heldReplies: HeldReplies
+  readonly #connectionSlots: UserShares
+  /** For each logged-in connection, the user whose quota it counts against. */
+  readonly #owners = new Map<Connection, string>()
+  readonly #options: ListenerOptions
+  readonly #connections = new Map<number, Connection>()
+  #nextId = 1
+  /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
+  #knowsCluster = false
+
+  constructor(options: ListenerOptions) {
+    this.#options = options
+    this.host = options.programs
+    this.ports = options.programs.ports
+    this.unread = new HeldBytes(options.unreadBytesMax ?? LIMITS.unreadBytesMax)
+    this.heldReplies = new HeldReplies(options.heldRepliesBytesMax ?? LIMITS.heldRepliesBytesMax)
+    this.#connectionSlots = new UserShares(options.connectionsMax ?? LIMITS.connectionsMax)
+    const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = LIMITS
+    this.unauthenticated = new UnauthenticatedClients(
+      options.unauthenticated ?? { countMax, timeoutMs },
+      this.ports.timers,
+    )
+    this.store = options.store
+    this.topology = new Topology(options.store)
+    this.access = options.access ?? OPEN_ACCESS
+    this.channels = new Channels((payload) => options.store.tellOthers(payload), options.store.scheduler)
+    this.proxies = options.proxies ?? false
+    this.changes = new ChangeFollower(this)
+    this.events = new KeyspaceEvents(this)
+    this.tracking = new Tracking({
+      listener: this,
+      find: (id) => this.#connections.get(id) ?? null,
+      bytesMax: options.trackedBytesMax ?? LIMITS.trackedBytesMax,
+    })
+    this.changes.listeners.push(this.events, this.tracking)
+    options.store.onTold = (payload) => this.channels.onTold(payload)
+    this.#isOpen = this.access === OPEN_ACCESS
+    this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
+    this.version = options.version
+    this.onProtocolError = options.onProtocolError
+    this.onBug = options.onBug
+  }
+
+  get settings(): Settings {
+    const { port, proxies } = this
+    return settingsOf({ host: this.#options.host, port, proxies, events: this.events.classes })
+  }
+
+  get sessions(): Iterable<Connection> {
+    return this.#connections.values()
+  }
+
+  get sessionCount(): number {
+    return this.#connections.size
+  }
+
+  cursorsOf(principal: Principal): Cursors {
+    const cursors = this.#cursors.get(principal) ?? new Cursors(principal.name, this.ports.rng)
+    this.#cursors.set(principal, cursors)
+    return cursors
+  }
+
+  wallMs(): number {
+    return this.ports.wallMs()
+  }
+
+  /**
+   * Serves a new connection. `follows` is true if it arrived at the second (replica) port.
+   *
+   * A server that has just started and knows no chains yet refuses clients, so that they ask another server.
+   * Otherwise they would cache an empty cluster map, and some clients never refresh it.
+   */
+  accept(socket: ClientSocket, follows: boolean): void {
+    this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
+    if (!this.#knowsCluster) return void socket.destroy()
+    const connection = new Connection(this, socket, { id: this.#nextId++, follows })
+    this.#connections.set(connection.id, connection)
+  }
+
+  /**
+   * Counts a connection against a user's quota, or releases it if `principal` is null. @returns false if the
+   * user has too many connections.
+   */
+  takeConnectionSlot(connection: Connection, principal: Principal | null): boolean {
+    const before = this.#owners.get(connection)
+    const owner = principal === null ? undefined : ownerOf(principal)
+    if (owner === before) return true
+    if (owner !== undefined && !this.#connectionSlots.take(owner)) return false
+    if (before !== undefined) this.#connectionSlots.leave(before)
+    if (owner === undefined) this.#owners.delete(connection)
+    else this.#owners.set(connection, owner)
+    return true
+  }
+
+  onClosed(connection: Connection): void {
+    this.takeConnectionSlot(connection, null)
+    this.unread.forget(connection)
+    this.channels.forget(connection)
+    this.tracking.end(connection)
+    this.#connections.delete(connection.id)
+  }
+
+  /** @throws {ReplyError} the client has to log in first, or may not do this. */
+  admit(connection: Connection, command: Command, args: Args): void {
+    const { principal } = connection
+    if (principal !== null && this.#isOpen) return
+    if (principal === null) {
+      if (command.flags.includes('no_auth')) return
+      throw new ReplyError('NOAUTH Authentication required.')
+    }
+    const refusal = refusalOf(principal, command, args)
+    if (refusal !== null) throw new ReplyError(refusal.text)
+  }
+
+  /**
+   * Closes the connections of a removed user, and connections with a subscription that is no longer
+   * permitted.
+   */
+  #onAccessChanged(principal: Principal, change: 'grants' | 'gone'): void {
+    for (const connection of [...this.#connections.values()]) {
+      if (connection.principal !== principal) continue
+      if (change === 'gone' || !mayStaySubscribed(principal, connection)) connection.kill()
+      else this.tracking.onRightsChanged(connection)
+    }
+  }
+
+  /**
+   * Finds the chain of these keys.
+   *
+   * @throws {ReplyError} `MOVED` if another server has to answer, `CLUSTERDOWN` if none can.
+   */
+  routeFor(client: { readOnly: boolean }, command: Pick<Command, 'flags'>, keys: readonly Key[]): Route {
+    const { topology } = this
+    const route = topology.routeOf(keys, !this.proxies)
+    if (route.isWriter || this.proxies) return route
+    // A server that is the head of any chain appears as a Redis master, and clients never send READONLY to a
+    // master. So such a server answers reads of its other chains even without READONLY.
+    const mayRead = route.isReader && !isWrite(command) && (client.readOnly || topology.leadsAny)
+    if (mayRead) return route
+    this.statistics.redirections++
+    throw new ReplyError(topology.redirection(keys[0] as Key))
+  }
+
+  refuse(reply: ReplyWriter, text: string): void {
+    this.statistics.countError(text)
+    reply.error(text)
+  }
+
+  answer(reply: ReplyWriter, write: () => void): void {
+    const begun = reply.length
+    try {
+      write()
+    } catch (error) {
+      if (error instanceof ReplyTooLong) throw error
+      reply.rewind(begun)
+      this.refuse(reply, this.host.errorFor(error).message)
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const connection of [...this.#connections.values()]) connection.kill()
+    this.changes.close()
+    await this.store.close?.()
+  }
+}

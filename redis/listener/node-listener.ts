@@ -1,0 +1,96 @@
+/** The Redis listener on the sockets of Node.js. */
+import type { AddressInfo, Server, Socket } from 'node:net'
+import type { NodeTls } from '../../runtime/security/tls.ts'
+import { AddressCounts } from '../../transport/address-counts.ts'
+import { listen } from '../../transport/listen.ts'
+import { createSocketServer } from '../../transport/socket-server.ts'
+import { Listener, type ListenerOptions } from './listener.ts'
+import { LIMITS } from './settings.ts'
+
+export interface RedisListenerOptions extends ListenerOptions {
+  /** The port to listen on. 0 picks a free port. */
+  readonly port: number
+  /**
+   * A second port, at which a server that is the head of some chains appears as a replica of its other
+   * chains. 0 picks a free port. Default: null, which opens no such port.
+   */
+  readonly replicaPort?: number | null
+  /** Default: null, no TLS. */
+  readonly tls?: NodeTls | null
+  /** Default: half of `connectionsMax`. */
+  readonly connectionsPerAddressMax?: number
+}
+
+const KEEP_ALIVE_MS = 300_000
+
+export class NodeListener extends Listener {
+  readonly #options: RedisListenerOptions
+  readonly #addresses: AddressCounts
+  readonly #server: Server
+  readonly #replicaServer: Server | null
+
+  constructor(options: RedisListenerOptions) {
+    super(options)
+    this.#options = options
+    this.#addresses = new AddressCounts(options.connectionsPerAddressMax ?? LIMITS.connectionsPerAddressMax)
+    this.#server = this.#createServer(false)
+    this.#replicaServer = (options.replicaPort ?? null) === null ? null : this.#createServer(true)
+  }
+
+  #createServer(follows: boolean): Server {
+    return createSocketServer({
+      tls: this.#options.tls ?? null,
+      admits: (socket) => this.#admits(socket),
+      farewell: '-ERR max number of clients reached\r\n',
+      onSocket: (socket) => {
+        socket.allowHalfOpen = true // a client that has finished sending may still wait for replies
+        socket.setNoDelay(true)
+        socket.setKeepAlive(true, KEEP_ALIVE_MS)
+        socket.on('error', () => socket.destroy())
+        this.accept(socket, follows)
+      },
+    })
+  }
+
+  async listen(): Promise<void> {
+    const { host, port, replicaPort } = this.#options
+    const onError = (error: Error) => this.onProtocolError('listener', error.message)
+    await listen(this.#server, { host, port }, onError)
+    this.port = portOf(this.#server)
+    if (this.#replicaServer !== null)
+      await listen(this.#replicaServer, { host, port: replicaPort ?? 0 }, onError)
+  }
+
+  /** The second port, or 0 if there is none. */
+  get replicaPort(): number {
+    return portOf(this.#replicaServer)
+  }
+
+  #admits(socket: Socket): boolean {
+    this.statistics.connectionsReceived++
+    const { connectionsMax = LIMITS.connectionsMax } = this.#options
+    if (this.sessionCount < connectionsMax && this.#addresses.admits(socket)) return true
+    this.statistics.connectionsRejected++
+    return false
+  }
+
+  override async close(): Promise<void> {
+    const closed = [this.#server, this.#replicaServer].map(
+      (server) => server && new Promise<void>((resolve) => server.close(() => resolve())),
+    )
+    await Promise.all([...closed, super.close()])
+  }
+}
+
+const portOf = (server: Server | null): number => (server?.address() as AddressInfo | null)?.port ?? 0
+
+/**
+ * Opens the listener.
+ *
+ * @throws as `listen` does, `EADDRINUSE` among others.
+ */
+export async function openRedisListener(options: RedisListenerOptions): Promise<NodeListener> {
+  const listener = new NodeListener(options)
+  await listener.listen()
+  return listener
+}

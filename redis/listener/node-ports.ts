@@ -1,0 +1,34 @@
+import { randomBytes } from 'node:crypto'
+import { nodeLoop } from '../../client/node-timers.ts'
+import { nodeScriptTimer } from '../lua/node-script-timer.ts'
+import { threadTimeMs } from '../lua/thread-time.ts'
+import type { ProcessFacts, RedisPorts } from './ports.ts'
+
+/**
+ * Gives the Redis listener the real timers, clocks and random numbers of Node.js. The simulator passes its
+ * own instead.
+ */
+export const nodeRedisPorts: RedisPorts = {
+  ...nodeLoop,
+  rng: { next: () => Math.random() },
+  randomBytes: (count) => randomBytes(count),
+  cpuMs: () => threadTimeMs(),
+  scriptTimer: nodeScriptTimer,
+  processFacts,
+}
+
+function processFacts(): ProcessFacts {
+  const { rss, heapUsed, heapTotal } = process.memoryUsage()
+  const { user, system } = process.cpuUsage()
+  return {
+    pid: process.pid,
+    os: `${process.platform} ${process.arch}`,
+    executable: process.execPath,
+    uptimeSeconds: Math.floor(process.uptime()),
+    residentBytes: rss,
+    heapUsedBytes: heapUsed,
+    heapBytes: heapTotal,
+    userCpuSeconds: user / 1e6,
+    systemCpuSeconds: system / 1e6,
+  }
+}

@@ -1,0 +1,40 @@
+import { isFatal } from '../listener/fatal-errors.ts'
+import type { RedisPorts } from '../listener/ports.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import { Scripts } from './script-cache.ts'
+
+/**
+ * The state that one server process needs to run batches of Redis commands (programs), such as its script
+ * cache. Its replicas and its Redis listener share it.
+ */
+export class ProgramHost {
+  readonly ports: RedisPorts
+  readonly scripts = new Scripts()
+  readonly #onFault: (error: unknown) => void
+
+  /** @param onFault - is called with each unexpected exception that failed only one request. */
+  constructor(ports: RedisPorts, onFault: (error: unknown) => void = rethrow) {
+    this.ports = ports
+    this.#onFault = onFault
+  }
+
+  /**
+   * Turns what a command has thrown into the error for its caller.
+   *
+   * @throws the same exception if it is a violated invariant or comes from the store.
+   */
+  errorFor(thrown: unknown): ReplyError {
+    if (thrown instanceof ReplyError) return thrown
+    if (isFatal(thrown)) throw thrown
+    this.#onFault(thrown)
+    return new ReplyError('ERR the request has failed because of a fault in this server; see its log')
+  }
+}
+
+/**
+ * The default handler for unexpected exceptions. It throws them again, so that tests and simulations notice
+ * every bug.
+ */
+function rethrow(error: unknown): never {
+  throw error
+}

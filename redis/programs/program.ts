@@ -1,0 +1,282 @@
+/**
+ * Runs Redis commands as programs: batches of commands that a replica executes atomically. A program that
+ * writes runs at the head, on the newest versions. A read-only program runs at any replica, at one commit
+ * point. A program is encoded as the requests that the client sent.
+ */
+
+import type { ProgramOutcome, ProgramRunner, ProgramState } from '../../chain/programs/programs.ts'
+import { ANYBODY, type Grant, type Principal } from '../../protocol/access.ts'
+import { CodecError, FieldReader } from '../../protocol/codec/fields.ts'
+import type { Call } from '../../protocol/commands.ts'
+import { asSeq, type Key } from '../../protocol/ids.ts'
+import { PAYLOAD_BYTES_MAX, READ_BYTES_MAX } from '../../protocol/limits.ts'
+import {
+  CHANGED,
+  encodeProgram,
+  encodeRefusal,
+  encodeReplies,
+  type ProgramMode,
+  readGrants,
+  readMode,
+  type Watched,
+  withKeys,
+  withMessages,
+} from '../../protocol/programs.ts'
+import type { Reach } from '../access/script-keys.ts'
+import { cleanTrimmed } from '../collections/trim-cleaners.ts'
+import { isWrite, keysOf, type Request } from '../command.ts'
+import type { ListenerServices, RedisSession } from '../connection/session.ts'
+import { areaOf, DATABASES } from '../keys/databases.ts'
+import { inStore } from '../listener/fatal-errors.ts'
+import { LIMITS } from '../listener/settings.ts'
+import { ScriptStarved } from '../lua/time-budget.ts'
+import { commandOf } from '../registry.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import { ReplyWriter } from '../resp/reply-writer.ts'
+import { Args } from '../resp/request-reader.ts'
+import { LongReads, ReadUnfinished } from './long-reads.ts'
+import type { ProgramHost } from './program-host.ts'
+import { Space } from './program-keyspace.ts'
+import { runCommand } from './run-command.ts'
+import type { Scripts } from './script-cache.ts'
+
+/**
+ * The properties of a client's connection that affect the replies to its commands, such as its RESP version
+ * and its user.
+ */
+type Asker = Pick<RedisSession, 'protocol' | 'principal'> & {
+  readonly listener: Pick<ListenerServices, 'host' | 'proxies'>
+}
+
+interface ProgramOptions extends Pick<ProgramMode, 'reportsKeys' | 'mayEndEarly'> {
+  /** The keys of the requests, and the watched keys. By default they are extracted from the requests. */
+  readonly keys?: readonly Key[]
+  readonly watched?: Watched | null
+}
+
+const NOTHING_WATCHED: Watched = new Map()
+
+/**
+ * A program made of requests whose keys all belong to one chain. It is encoded only if it is sent to another
+ * process; a local replica runs the object directly. The requests must not change before the program has run
+ * or been encoded.
+ */
+export class Program implements Call {
+  readonly type = 'call'
+  readonly keys: readonly Key[]
+  readonly requests: readonly Request[]
+  readonly mode: ProgramMode
+  readonly user: Principal | null
+  readonly watched: Watched
+
+  constructor(
+    given: readonly Request[],
+    { protocol, principal, listener }: Asker,
+    options: ProgramOptions = {},
+  ) {
+    const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
+    // Repeated keys do no harm, but count toward the limit on the keys of one command.
+    this.keys = keys.length <= LIMITS.readKeysMax ? keys : [...new Set(keys)]
+    this.requests = completedAll(given, listener.host.scripts)
+    this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
+    this.user = principal
+    this.watched = watched ?? NOTHING_WATCHED
+  }
+
+  get payload(): Uint8Array {
+    const { keys, mode, watched, user } = this
+    const requests = this.requests.map(({ args }) => args)
+    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...mode }).payload
+  }
+}
+
+const keysOfAll = (requests: readonly Request[]): readonly Key[] =>
+  requests.flatMap(({ command, args }) => keysOf(command, args))
+
+/**
+ * When EVALSHA is replaced by its script, the script counts as at least this many bytes toward the
+ * transaction's size limit, because the replacement itself takes time.
+ */
+const SCRIPT_BYTES_MIN = 4096
+
+/** Expands each EVALSHA to its script. @throws {ReplyError} the expanded requests are too long together. */
+function completedAll(given: readonly Request[], scripts: Scripts): readonly Request[] {
+  let bytes = 0
+  return given.map((request, i) => {
+    const whole = completed(request, scripts)
+    // The first request is not counted, so that a single EVALSHA is never refused for its size.
+    if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
+    if (bytes > LIMITS.queuedBytesMax)
+      throw new ReplyError(
+        `ERR the scripts of a transaction have at most ${LIMITS.queuedBytesMax} bytes together`,
+      )
+    return whole
+  })
+}
+
+function completed(request: Request, scripts: Scripts): Request {
+  request.command.remember?.(request.args, scripts)
+  const args = request.command.complete?.(request.args, scripts) ?? null
+  return args === null ? request : { command: commandOf(args), args }
+}
+
+/** @throws {CodecError | ReplyError} the request is malformed, or is not allowed in a program. */
+function readRequest(reader: FieldReader): Request {
+  const args = new Args()
+  args.area = reader.name()
+  if (args.area.length > areaOf(DATABASES).length) throw new CodecError('there is no such database')
+  for (let left = reader.listLength(); left > 0; left--) {
+    const start = reader.count()
+    // Overlapping arguments could be much longer in total than the encoded request.
+    if (start < (args.ends.at(-1) ?? 0)) throw new CodecError('an argument begins inside another one')
+    args.add(start, start + reader.count())
+  }
+  const { buffer, byteOffset, length } = reader.bytes()
+  args.buffer = Buffer.from(buffer, byteOffset, length)
+  if (args.ends.some((end) => end > length)) throw new CodecError('an argument ends behind its request')
+  return { command: commandOf(args), args }
+}
+
+/** Creates the function that a server's replicas call to run a batch of Redis commands (a program). */
+export function programRunnerOf(host: ProgramHost): ProgramRunner {
+  const longReads = new LongReads()
+  return (call, state) => runProgram(call, state, host, longReads)
+}
+
+/**
+ * Runs a batch of Redis commands (a program) atomically. If the batch throws, the error becomes its reply and
+ * nothing is changed. Only failures of the store are thrown to the caller.
+ */
+export function runProgram(
+  call: Call,
+  state: ProgramState,
+  host: ProgramHost,
+  longReads?: LongReads,
+): ProgramOutcome {
+  try {
+    if (state.trimBudget !== undefined)
+      return { writes: cleanTrimmed(call.keys, state, state.trimBudget), reply: new Uint8Array(0) }
+    const program = call instanceof Program ? call : decodeProgram(call, state)
+    for (const [key, version] of program.watched)
+      if ((inStore(() => state.newest(key))?.version ?? null) !== version)
+        return { writes: [], reply: CHANGED }
+    const reach = reachOf(call, program, state)
+    try {
+      return runRequests(program, state, host, reach, longReads)
+    } catch (error) {
+      if (!(error instanceof ScriptStarved)) throw error
+      return runRequests(program, state, host, reach)
+    }
+  } catch (error) {
+    if (error instanceof ReadUnfinished) return { writes: [], reply: error.answer }
+    const message =
+      error instanceof CodecError ? `ERR no program: ${error.message}` : host.errorFor(error).message
+    return { writes: [], reply: encodeRefusal(Buffer.from(message)) }
+  }
+}
+
+const userWith = (grants: readonly Grant[]): Principal => ({ ...ANYBODY, member: false, grants })
+
+/**
+ * Determines which keys a Lua script may use besides those that it declares in KEYS. A proxy sends the
+ * permissions of its Redis user along with the commands, but any other sender could forge such permissions.
+ * So both the Redis user and the sender must have permission for a key.
+ */
+function reachOf(
+  call: Call,
+  { user, mode: { isOfProxy = false } }: Omit<Program, keyof Call>,
+  { undeclared }: ProgramState,
+): Reach | null {
+  const sender = call instanceof Program ? user : call.senderGrants && userWith(call.senderGrants)
+  if (!sender || undeclared === undefined) return null
+  return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isOfProxy }
+}
+
+/**
+ * Limits for decoding a batch of Redis commands (a program). They are needed because any client of Catenary's
+ * own protocol can send one, and decoding happens before the work limit applies. They still allow the largest
+ * transaction that a Redis listener accepts, with its watched keys, scripts and permissions.
+ */
+const PROGRAM_LIMITS = {
+  itemsMax: LIMITS.argumentsMax + 3 * LIMITS.queuedMax,
+  keyBytesMax: PAYLOAD_BYTES_MAX,
+}
+const PROGRAM_BYTES_MAX = 2 * LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
+
+/** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
+function decodeProgram({ keys, payload }: Call, state: ProgramState): Omit<Program, keyof Call> {
+  if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
+  const reader = new FieldReader(payload)
+  reader.limit(PROGRAM_LIMITS)
+  const mode = readMode(reader)
+  const versions = reader.list((from) => [from.key(), from.count()] as const)
+  const count = reader.listLength()
+  if (count > LIMITS.queuedMax) throw new CodecError(`more than ${LIMITS.queuedMax} requests`)
+  const requests = Array.from({ length: count }, () => readRequest(reader))
+  if (state.isRepeated) refuseScripts(requests)
+  const grants = readGrants(reader)
+  const given = new Set(keys)
+  // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
+  // key. That includes watched keys, because watching reveals whether a key has changed.
+  const isForeign = (key: Key) => !given.has(key)
+  const hasForeign = ({ command, args }: Request) => keysOf(command, args).some(isForeign)
+  if (versions.some(([key]) => isForeign(key)) || requests.some(hasForeign))
+    throw new ReplyError('ERR a program may only use the keys that it names')
+  const watched = new Map(versions.map(([key, seq]) => [key, seq === 0 ? null : asSeq(seq)]))
+  const user = grants === null ? null : userWith(grants)
+  return { requests, mode, watched, user }
+}
+
+/**
+ * Refuses Lua scripts under quorum replication, where every replica runs the commands itself and must get the
+ * same result. Scripts are not deterministic: their timeout depends on the clock, their memory use depends on
+ * earlier scripts, and they can see memory addresses.
+ *
+ * @throws {ReplyError} one of the requests is a script.
+ */
+function refuseScripts(requests: readonly Request[]): void {
+  if (requests.some(({ command }) => command.group === 'scripting'))
+    throw new ReplyError(
+      'ERR a write cannot run scripts with --replication raft or raft-lease; no key was changed',
+    )
+}
+
+/**
+ * A batch of independent reads stops early after this many units of work (a few milliseconds), so that other
+ * clients are served before its remaining reads.
+ */
+const EARLY_END_COST = 4000
+
+/** The buffer for replies. Every batch of commands reuses it. */
+const replies = new ReplyWriter(undefined, READ_BYTES_MAX)
+
+/**
+ * Runs the Redis commands of one batch in order, and collects their replies and writes.
+ * @throws {ReplyError} the whole batch is refused.
+ */
+function runRequests(
+  { requests, mode, user }: Omit<Program, keyof Call>,
+  state: ProgramState,
+  host: ProgramHost,
+  reach: Reach | null,
+  longReads?: LongReads,
+): ProgramOutcome {
+  // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
+  // client can send read-only commands to the head as a write.
+  const isLogged = state.isRepeated || requests.some(({ command }) => isWrite(command))
+  const space = new Space(state, isLogged ? 0 : Math.floor(host.ports.rng.next() * 2 ** 32), user, host)
+  space.reach = reach
+  if (mode.reportsKeys) space.read = new Set()
+  replies.reset(false)
+  replies.protocol = mode.protocol
+  const ends: number[] = []
+  const mayPause = state.isCommitted === true && mode.mayEndEarly === true && requests.length === 1
+  for (const request of requests) {
+    runCommand(space, request, replies, mayPause ? longReads : undefined)
+    ends.push(replies.length)
+    if (mode.mayEndEarly && (space.cost > EARLY_END_COST || replies.length > LIMITS.readBytesWanted)) break
+  }
+  const answer = encodeReplies(replies.written, ends)
+  const reported = space.read === null ? answer : withKeys(answer, [...space.read], space.changed)
+  return { writes: space.mutations, reply: withMessages(reported, space.messages) }
+}

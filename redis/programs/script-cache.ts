@@ -1,0 +1,85 @@
+import { Interpreter } from '../lua/interpreter.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import { sha1 } from './sha1.ts'
+
+const MIB = 1024 * 1024
+/** The estimated memory overhead of a known script, in addition to its text. */
+const SCRIPT_BYTES = 256
+const sizeOf = (source: string): number => source.length + SCRIPT_BYTES
+
+interface ScriptLimits {
+  /** The memory limit for scripts from EVAL. Above it, the oldest scripts are evicted. */
+  readonly evaluatedBytesMax: number
+  /**
+   * The memory limit for scripts from SCRIPT LOAD. One user may take half of the memory that the other users
+   * have not used.
+   */
+  readonly loadedBytesMax: number
+}
+
+/** The scripts that one server knows, and the interpreter that runs them for all its clients. */
+export class Scripts {
+  readonly interpreter = new Interpreter()
+  readonly #limits: ScriptLimits
+  /** The texts of scripts by the SHA-1 of each, the oldest first. No script is in both maps. */
+  readonly #evaluated = new Map<string, string>()
+  readonly #loaded = new Map<string, string>()
+  /** The hashes of all these scripts, by their texts. */
+  readonly #hashes = new Map<string, string>()
+  #evaluatedBytes = 0
+  #loadedBytes = 0
+  readonly #loadedBytesOf = new Map<string, number>()
+
+  constructor(limits: ScriptLimits = { evaluatedBytesMax: 32 * MIB, loadedBytesMax: 64 * MIB }) {
+    this.#limits = limits
+  }
+
+  sourceOf(hash: string): string | undefined {
+    return this.#loaded.get(hash) ?? this.#evaluated.get(hash)
+  }
+
+  /** Keeps a script for a while, so that it can be called by its hash. */
+  remember(source: string): void {
+    if (this.#hashes.has(source)) return
+    const hash = sha1(Buffer.from(source, 'latin1'))
+    this.#evaluated.set(hash, source)
+    this.#hashes.set(source, hash)
+    this.#evaluatedBytes += sizeOf(source)
+    for (const [oldest, text] of this.#evaluated) {
+      if (this.#evaluatedBytes <= this.#limits.evaluatedBytesMax) break
+      this.#evaluated.delete(oldest)
+      this.#hashes.delete(text)
+      this.#evaluatedBytes -= sizeOf(text)
+    }
+  }
+
+  /**
+   * Keeps a script until `forgetAll`.
+   *
+   * @returns its hash.
+   * @throws {ReplyError} this owner has loaded too much.
+   */
+  keep(source: string, owner: string): string {
+    const hash = this.#hashes.get(source) ?? sha1(Buffer.from(source, 'latin1'))
+    if (this.#loaded.has(hash)) return hash
+    const size = sizeOf(source)
+    const own = this.#loadedBytesOf.get(owner) ?? 0
+    const share = Math.floor((this.#limits.loadedBytesMax - (this.#loadedBytes - own)) / 2)
+    if (own + size > share)
+      throw new ReplyError(
+        `OOM the loaded scripts of this user may have ${share} bytes together; use EVAL, or SCRIPT FLUSH`,
+      )
+    if (this.#evaluated.delete(hash)) this.#evaluatedBytes -= size
+    this.#loaded.set(hash, source)
+    this.#hashes.set(source, hash)
+    this.#loadedBytes += size
+    this.#loadedBytesOf.set(owner, own + size)
+    return hash
+  }
+
+  forgetAll(): void {
+    for (const map of [this.#evaluated, this.#loaded, this.#hashes, this.#loadedBytesOf]) map.clear()
+    this.#evaluatedBytes = 0
+    this.#loadedBytes = 0
+  }
+}

@@ -1,0 +1,153 @@
+/**
+ * Converts Redis requests to one command of the store, and converts its result to Redis replies. In general,
+ * the requests become a *program*: a batch that a replica runs atomically. The most frequent requests have a
+ * fast path: GET becomes the store's `get`, and SET becomes its `put`. The pipeline handles both cases in the
+ * same way.
+ */
+import type { Failure, ReadCommand, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
+import { asMillis, type Key, NO_SEQ, type Seq } from '../../protocol/ids.ts'
+import { answerBytesOf, effectsIn, joinedAnswerIn, type Watched } from '../../protocol/programs.ts'
+import { type Command, hasLeadingKeys, type Request } from '../command.ts'
+import { readSetOptions } from '../commands/set-options.ts'
+import { showValue } from '../commands/strings.ts'
+import type { Done, RedisSession } from '../connection/session.ts'
+import { ProgramStopped } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { Args } from '../resp/request-reader.ts'
+import { Program, runProgram } from './program.ts'
+import { plain } from './program-keyspace.ts'
+
+/** A request whose keys are known. */
+export interface KeyedRequest extends Request {
+  readonly keys: readonly Key[]
+}
+
+/** Requests that are executed atomically. */
+export interface Work {
+  readonly requests: readonly KeyedRequest[]
+  /** The keys of all requests, and those that are watched. */
+  readonly keys: readonly Key[]
+  /** The watched keys, or null if this is not a transaction. */
+  readonly watched: Watched | null
+  /** True if the client may cache what the requests read. */
+  readonly isTracked: boolean
+}
+
+export type Outcome =
+  | Done
+  /** A watched key had changed, so nothing was done. */
+  | { readonly type: 'changed' }
+  /** The whole batch of requests was refused with this error. */
+  | { readonly type: 'refused'; readonly reason: string }
+  | Failure
+
+const NONE = [] as const
+const NO_ARGUMENTS = new Args()
+
+/**
+ * Copies a read request so that it can be sent later. A GET needs only its key, so its arguments are not
+ * copied.
+ */
+export function keptRead(command: Command, given: Args, keys: readonly Key[]): KeyedRequest {
+  if (command.name === 'get') return { command, args: NO_ARGUMENTS, keys }
+  const args = given.share()
+  if (hasLeadingKeys(command)) args.leadingKeys = keys
+  return { command, args, keys }
+}
+
+export function readOf(work: Work, session: RedisSession): ReadCommand {
+  const onlyGets = work.watched === null && work.requests.every(({ args }) => args === NO_ARGUMENTS)
+  return onlyGets
+    ? { type: 'get', keys: work.keys }
+    : programOf(work, work.requests.map(withArguments), session)
+}
+
+const withArguments = (request: KeyedRequest): Request =>
+  request.args === NO_ARGUMENTS
+    ? { command: request.command, args: Args.of(['get', ...request.keys]) }
+    : request
+
+/**
+ * Converts Redis requests to one write command of the store. The command does not refer to the connection's
+ * input buffer, so that buffer may be reused.
+ * @throws {ReplyError} SET has invalid options.
+ */
+export function writeOf(work: Work, session: RedisSession): WriteCommand {
+  if (work.watched !== null) return programOf(work, work.requests, session)
+  const { command, args, keys } = work.requests[0] as KeyedRequest
+  const options = command.name === 'set' ? readSetOptions(args, 3, session.listener.wallMs()) : null
+  if (options?.get === false) {
+    const { expiry, condition } = options
+    return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
+  }
+  return programOf(work, [{ command, args: args.keep() }], session)
+}
+
+function programOf({ keys, watched, isTracked }: Work, requests: readonly Request[], session: RedisSession) {
+  const reportsKeys = isTracked || session.tracking?.noLoop === true
+  return new Program(requests, session, { keys, watched, reportsKeys, mayEndEarly: watched === null })
+}
+
+/**
+ * Runs requests that declare no key, such as a script that only calculates.
+ *
+ * @returns the outcome, or the first key that a script tried to use. In that case the run was stopped, and
+ * must be repeated at the chain of that key.
+ */
+export function runWithoutKeys(work: Work, session: RedisSession): Outcome | Key {
+  const { listener } = session
+  const wanted: Key[] = []
+  const use = (key: Key) => {
+    wanted.push(key)
+    throw new ProgramStopped('ERR the script needs a key')
+  }
+  const undeclared = { isOnlyChain: listener.topology.isOneChain, use }
+  const state = {
+    newest: () => null,
+    newestFrom: () => [],
+    seq: NO_SEQ,
+    wallMs: asMillis(listener.wallMs()),
+    undeclared,
+  }
+  const { reply } = runProgram(programOf(work, work.requests, session), state, listener.host)
+  return wanted[0] ?? outcomeOfProgram(reply, NO_SEQ)
+}
+
+export function outcomeOf(
+  command: ReadCommand | WriteCommand,
+  result: ReadResult | WriteResult | Failure,
+): Outcome {
+  if (result.type === 'failure') return result
+  if (result.type === 'refused') return { type: 'refused', reason: `ERR ${result.message}` }
+  const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
+  if (result.type === 'unmatched')
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }
+  if (command.type === 'put')
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
+  if (command.type !== 'get' || result.type !== 'values') return outcomeOfProgram(answerBytesOf(result), at)
+  const show = (index: number, reply: ReplyWriter) => showValue(plain(result.values[index] ?? null), reply)
+  return {
+    type: 'done',
+    count: command.keys.length,
+    at,
+    messages: NONE,
+    read: command.keys,
+    changed: NONE,
+    show,
+  }
+}
+
+const showNull = (_: number, reply: ReplyWriter): void => reply.null()
+const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
+
+function outcomeOfProgram(bytes: Uint8Array, at: Seq): Outcome {
+  const answer = joinedAnswerIn(bytes)
+  if (answer.type === 'changed') return answer
+  if (answer.type === 'refused')
+    return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
+  const { messages, read, changed } = effectsIn(bytes)
+  const { joined, bounds } = answer
+  const show = (index: number, reply: ReplyWriter) =>
+    reply.relay(joined, bounds[index] ?? 0, bounds[index + 1] ?? 0)
+  return { type: 'done', count: bounds.length - 1, at, messages, read, changed, show }
+}

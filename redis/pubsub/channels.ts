@@ -1,0 +1,297 @@
+/**
+ * The pub/sub subscriptions at this server. As in Redis Cluster, a published message reaches each server at
+ * most once, and is not stored. Keyspace events are not forwarded between servers: each server reads them
+ * from the change feed.
+ */
+
+import { ANYBODY, ownerOf } from '../../protocol/access.ts'
+import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
+import type { Scheduler } from '../../server/scheduler.ts'
+import { UserShares } from '../../transport/user-shares.ts'
+import { type ClientState, KINDS, type Kind } from '../connection/client-state.ts'
+import { matchesGlob, PATTERN_BYTES_MAX, prefixOf } from '../keys/glob.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { ReplyWriter } from '../resp/reply-writer.ts'
+import { Deliveries, type Delivery, type Message } from './delivery-queue.ts'
+
+/** The size of a message's header: its kind, and the length of the channel name. */
+const HEAD_BYTES = 5
+/** The kinds of channels that accept published messages. An encoded message stores the index in this list. */
+const PUBLISHED = ['channels', 'shardChannels'] as const
+const EVENTS = '__key'
+
+/** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
+const CHANNEL_BYTES_MAX = KEY_BYTES_MAX + 64
+/** The estimated memory overhead of a subscription, in addition to its name. */
+const SUBSCRIPTION_OVERHEAD_BYTES = 100
+/**
+ * Limits for all connections together. Patterns have a lower limit, because every message is matched against
+ * every pattern.
+ */
+const NAMES_BYTES_MAX = 512 * 1024 * 1024
+const PATTERNS_BYTES_MAX = 4 * 1024 * 1024
+
+/** A pub/sub message is delivered without queueing if the estimated time for that is at most this long. */
+const QUICK_US = 5000
+/** The estimated time to send a message to one subscriber, excluding the cost per byte. */
+const SEND_US = 10
+const BYTES_PER_US = 512
+/** The estimated speed of pattern matching, in character comparisons per microsecond. */
+const COMPARISONS_PER_US = 200
+
+/**
+ * True if a subscription to this channel name or pattern may receive keyspace events (Redis's notifications
+ * about changed keys).
+ */
+export function isOfEvents(kind: Kind, name: string): boolean {
+  if (kind === 'shardChannels') return false
+  if (kind === 'channels') return name.startsWith(EVENTS)
+  const prefix = prefixOf(name)
+  return prefix.startsWith(EVENTS) || (prefix !== name && EVENTS.startsWith(prefix))
+}
+
+export class Channels {
+  readonly #tellOthers: (payload: Uint8Array) => void
+  readonly #scheduler: Scheduler
+  readonly #deliveries: Deliveries
+  #patternSubscriptions = 0
+  /** The total length of all distinct patterns. */
+  #patternBytes = 0
+  readonly #subscribers: Readonly<Record<Kind, Map<string, Set<ClientState>>>> = {
+    channels: new Map(),
+    patterns: new Map(),
+    shardChannels: new Map(),
+  }
+  /**
+   * For each client, the user whose subscription quota it uses. That is the user who was logged in at the
+   * client's first subscription.
+   */
+  readonly #owners = new Map<ClientState, string>()
+  readonly #nameShares = new UserShares(NAMES_BYTES_MAX)
+  readonly #patternShares = new UserShares(PATTERNS_BYTES_MAX)
+  /** Number of names and patterns that may receive keyspace events. */
+  #eventNames = 0
+  /** Called when the first subscription that may receive keyspace events is added. */
+  onEventsWanted: () => void = () => {}
+
+  constructor(tellOthers: (payload: Uint8Array) => void, scheduler: Scheduler) {
+    this.#tellOthers = tellOthers
+    this.#scheduler = scheduler
+    this.#deliveries = new Deliveries(scheduler, {
+      deliver: (message) => this.#deliver(message),
+      onLost: (messages) => this.#onLost(messages),
+    })
+  }
+
+  /** @throws {ReplyError} the name is too long, or the user has too many subscriptions. */
+  subscribe(client: ClientState, kind: Kind, name: string): void {
+    const names = client.subscriptions[kind]
+    if (names.has(name)) return
+    checkName(kind, name)
+    const owner = this.#owners.get(client) ?? ownerOf(client.principal ?? ANYBODY)
+    if (!this.#sharesOf(kind).take(owner, name.length + SUBSCRIPTION_OVERHEAD_BYTES))
+      throw new ReplyError('ERR too many subscriptions of this user at this server')
+    this.#owners.set(client, owner)
+    names.add(name)
+    if (kind === 'patterns') this.#patternSubscriptions++
+    const map = this.#subscribers[kind]
+    const clients = map.get(name)
+    if (clients !== undefined) return void clients.add(client)
+    map.set(name, new Set([client]))
+    if (kind === 'patterns') this.#patternBytes += name.length
+    if (isOfEvents(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
+  }
+
+  unsubscribe(client: ClientState, kind: Kind, name: string): void {
+    if (!client.subscriptions[kind].delete(name)) return
+    this.#sharesOf(kind).leave(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
+    const clients = this.#subscribers[kind].get(name)
+    clients?.delete(client)
+    if (kind === 'patterns') this.#patternSubscriptions--
+    if (clients?.size !== 0) return
+    this.#subscribers[kind].delete(name)
+    if (kind === 'patterns') this.#patternBytes -= name.length
+    if (isOfEvents(kind, name)) this.#eventNames--
+  }
+
+  forget(client: ClientState): void {
+    for (const kind of KINDS)
+      for (const name of client.subscriptions[kind]) this.unsubscribe(client, kind, name)
+    this.#owners.delete(client)
+  }
+
+  #sharesOf(kind: Kind): UserShares {
+    return kind === 'patterns' ? this.#patternShares : this.#nameShares
+  }
+
+  /** Whether any client at this server may receive keyspace events. */
+  get eventsWanted(): boolean {
+    return this.#eventNames > 0
+  }
+
+  get eventSubscribers(): ReadonlySet<ClientState> {
+    const found = new Set<ClientState>()
+    for (const kind of KINDS)
+      for (const [name, clients] of this.#subscribers[kind])
+        if (isOfEvents(kind, name)) for (const client of clients) found.add(client)
+    return found
+  }
+
+  /**
+   * Sends a message encoded by `messageBytes` to all servers. @returns the number of receivers at this
+   * server.
+   */
+  publish(payload: Uint8Array): number {
+    this.#tellOthers(payload)
+    return this.onTold(payload)
+  }
+
+  /**
+   * Publishes a message whose delivery must be queued. The promise resolves only after the delivery, which
+   * slows the publisher down (backpressure). Its value is the number of receivers at this server. Returns
+   * null and does nothing if `publish` would be quick.
+   */
+  publishSlowly(payload: Uint8Array): Promise<number> | null {
+    const message = messageIn(payload)
+    if (message === null || !this.#mustWait(message)) return null
+    this.#tellOthers(payload)
+    return new Promise((resolve) => this.#deliveries.add(message, resolve))
+  }
+
+  /** Handles a message from another server. @returns the number of receivers at this server. */
+  onTold(payload: Uint8Array): number {
+    const message = messageIn(payload)
+    return message === null ? 0 : this.tell(message.kind, message.channel, message.payload)
+  }
+
+  /**
+   * Sends a message to the subscribers at this server, either now or after the queued messages.
+   *
+   * @returns the number of receivers. Pattern subscribers are not counted if the message is queued and
+   * matching the patterns would take long.
+   */
+  tell(kind: Message['kind'], channel: string, payload: Uint8Array): number {
+    const message = { kind, channel, payload }
+    if (!this.#mustWait(message)) return finish(this.#deliver(message))
+    this.#deliveries.add(message)
+    let count = this.#subscribers[kind].get(channel)?.size ?? 0
+    if (kind === 'channels' && this.#scheduler.current !== null && this.#comparingUs(channel) <= QUICK_US)
+      for (const [pattern, { size }] of this.#subscribers.patterns)
+        if (matchesGlob(pattern, channel)) count += size
+    return count
+  }
+
+  /**
+   * True if a message must be queued instead of delivered now. That is the case if it may have receivers, and
+   * either earlier messages are queued or the current time slice is too short for it.
+   */
+  #mustWait({ kind, channel, payload }: Message): boolean {
+    const byPattern = kind === 'channels' ? this.#patternSubscriptions : 0
+    const receiversMax = (this.#subscribers[kind].get(channel)?.size ?? 0) + byPattern
+    if (receiversMax === 0) return false
+    if (!this.#deliveries.isEmpty || (this.#scheduler.current?.isOver ?? true)) return true
+    const sendingUs = receiversMax * (SEND_US + payload.length / BYTES_PER_US)
+    return sendingUs + (byPattern === 0 ? 0 : this.#comparingUs(channel)) > QUICK_US
+  }
+
+  /** Estimates the worst-case time to match all patterns against this channel. */
+  #comparingUs(channel: string): number {
+    return (this.#patternBytes * (channel.length + 1)) / COMPARISONS_PER_US
+  }
+
+  *#deliver({ kind, channel, payload }: Message): Delivery {
+    let count = 0
+    const word = kind === 'channels' ? 'message' : 'smessage'
+    // Iterate over copies, so that a client that keeps resubscribing cannot prolong a delivery forever.
+    for (const client of [...(this.#subscribers[kind].get(channel) ?? [])]) {
+      if (!client.subscriptions[kind].has(channel)) continue
+      client.say((reply) => sayMessage(reply, [word, channel], payload))
+      count++
+      yield
+    }
+    if (kind === 'shardChannels') return count
+    for (const [pattern, clients] of [...this.#subscribers.patterns]) {
+      for (const client of matchesGlob(pattern, channel) ? [...clients] : []) {
+        if (!clients.has(client)) continue
+        client.say((reply) => sayMessage(reply, ['pmessage', pattern, channel], payload))
+        count++
+        yield
+      }
+      yield
+    }
+    return count
+  }
+
+  /**
+   * Disconnects each subscriber that may have missed one of these dropped messages. Redis's protocol has no
+   * other way to report lost messages.
+   */
+  #onLost(messages: readonly Message[]): void {
+    const groups = new Set(messages.map(({ kind, channel }) => this.#subscribers[kind].get(channel)))
+    const clients = [...groups, ...this.#subscribers.patterns.values()].flatMap((group) => [...(group ?? [])])
+    for (const client of new Set(clients)) client.giveUp('messages come faster than they can be delivered')
+  }
+
+  /**
+   * Yields the channels or patterns that have subscribers at the TCP port that `asker` uses. A server may
+   * have two Redis ports, and clients see each one as a separate cluster node.
+   */
+  *names(asker: ClientState, kind: Kind): Generator<string, void> {
+    for (const name of this.#subscribers[kind].keys()) if (this.count(asker, kind, name) > 0) yield name
+  }
+
+  /**
+   * Counts the subscribers of a channel or pattern. A server may have two Redis ports, and only the
+   * subscribers at this client's port are counted.
+   */
+  count({ follows }: ClientState, kind: Kind, name: string): number {
+    let count = 0
+    for (const client of this.#subscribers[kind].get(name) ?? []) if (client.follows === follows) count++
+    return count
+  }
+}
+
+/** Encodes a message for other servers. @throws {ReplyError} the channel name is too long. */
+export function messageBytes(
+  kind: 'channels' | 'shardChannels',
+  channel: string,
+  message: Uint8Array,
+): Uint8Array {
+  checkName(kind, channel)
+  const payload = new Uint8Array(HEAD_BYTES + channel.length + message.length)
+  payload[0] = PUBLISHED.indexOf(kind)
+  new DataView(payload.buffer).setUint32(1, channel.length)
+  for (let i = 0; i < channel.length; i++) payload[HEAD_BYTES + i] = channel.charCodeAt(i)
+  payload.set(message, HEAD_BYTES + channel.length)
+  return payload
+}
+
+/** Decodes the result of `messageBytes`. Returns null if the bytes are malformed. */
+function messageIn(payload: Uint8Array): Message | null {
+  const kind = PUBLISHED[payload[0] ?? -1]
+  if (kind === undefined || payload.length < HEAD_BYTES) return null
+  const length = Math.min(
+    new DataView(payload.buffer, payload.byteOffset).getUint32(1),
+    payload.length - HEAD_BYTES,
+  )
+  const channel = Buffer.from(payload.buffer, payload.byteOffset + HEAD_BYTES, length).toString('latin1')
+  return { kind, channel, payload: payload.subarray(HEAD_BYTES + length) }
+}
+
+function finish(delivery: Delivery): number {
+  for (;;) {
+    const step = delivery.next()
+    if (step.done) return step.value
+  }
+}
+
+function checkName(kind: Kind, name: string): void {
+  const [what, most] = kind === 'patterns' ? ['pattern', PATTERN_BYTES_MAX] : ['channel', CHANNEL_BYTES_MAX]
+  if (name.length > most) throw new ReplyError(`ERR the ${what} has more than ${most} bytes`)
+}
+
+function sayMessage(reply: ReplyWriter, words: readonly string[], message: Uint8Array): void {
+  reply.push(words.length + 1)
+  for (const word of words) reply.text(word)
+  reply.bulk(message)
+}

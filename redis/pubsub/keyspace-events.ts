@@ -1,0 +1,191 @@
+/**
+ * Keyspace events. While a client of this server subscribes to them, each committed change produces `set`,
+ * `expire` (a value with a time to live was set), `del` or `expired`. A change of a hash produces `hset`,
+ * `hdel`, `expire` or `persist`, and other collections have similar events. A server that is the head of some
+ * chains sends only the events of these chains, so that a client that subscribes at all masters gets each
+ * event once.
+ *
+ * Redis has no message that reports a gap in the events. So a subscriber that may have missed an event is
+ * disconnected.
+ */
+
+import type { FeedItem, ReadChange } from '../../client/chain-feed.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { type CollectionType, isRoot } from '../../protocol/collections.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import { rangesHaveAll } from '../../protocol/slots.ts'
+import type { ListenerServices } from '../connection/session.ts'
+import { inDatabase } from '../keys/databases.ts'
+import { latin1 } from '../resp/numbers.ts'
+import { slotsOf } from '../routing/client-adapter.ts'
+import type { ChangeListener } from './change-follower.ts'
+
+/**
+ * Subscribers of keyspace events are disconnected if the change feed of a chain has not been confirmed as
+ * complete for this long. An ordinary failover takes less time, so it does not disconnect them.
+ */
+const SILENCE_MS = 6_000
+
+/** Classes of `notify-keyspace-events`, in the order in which Redis shows them. */
+const CLASSES = 'g$lshzxetdn'
+const ALL_CLASSES = 'g$lshzxetd'
+const CLASS_OF = {
+  set: '$',
+  expire: 'g',
+  persist: 'g',
+  del: 'g',
+  expired: 'x',
+  hset: 'h',
+  hdel: 'h',
+  sadd: 's',
+  srem: 's',
+  zadd: 'z',
+  zrem: 'z',
+  rpush: 'l',
+  lpop: 'l',
+} as const
+type Event = keyof typeof CLASS_OF
+
+/** The events for a new member of a collection, and for a deleted one. */
+const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [Event, Event]>> = {
+  hash: ['hset', 'hdel'],
+  set: ['sadd', 'srem'],
+  zset: ['zadd', 'zrem'],
+  list: ['rpush', 'lpop'],
+}
+
+function eventsOf({ field, type, value, expiresAtWallMs }: ReadChange): readonly Event[] {
+  if (field !== null && type !== null && type !== 'string')
+    return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
+  if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
+  if (isRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
+  return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
+}
+
+/** Sorts event classes into Redis's order. Returns null if a character is not a valid class. */
+export function eventClasses(text: string): string | null {
+  if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
+  const given = new Set(text.replace('A', ALL_CLASSES))
+  const isAll = [...ALL_CLASSES].every((name) => given.has(name))
+  const shown = (names: string) => [...names].filter((name) => given.has(name)).join('')
+  return `${isAll ? 'A' : shown(CLASSES)}${shown('KEm')}`
+}
+
+type EventsListener = Pick<
+  ListenerServices,
+  'changes' | 'channels' | 'ports' | 'proxies' | 'store' | 'topology'
+>
+
+export class KeyspaceEvents implements ChangeListener {
+  /** The value of `notify-keyspace-events`. */
+  classes: string
+  readonly #listener: EventsListener
+  /** The chains whose events this server was sending at the last tick. */
+  #before: readonly ChainConfig[] = []
+  /** The time when the subscribers were last disconnected, or when the first one subscribed. */
+  #sinceMs = 0
+  /** The last change of each chain. */
+  readonly #last = new Map<ChainId, ReadChange>()
+
+  constructor(listener: EventsListener) {
+    this.#listener = listener
+    this.classes = listener.changes.isSupported ? 'AKE' : ''
+    listener.channels.onEventsWanted = () => {
+      this.#before = this.#reported
+      this.#sinceMs = listener.ports.timers.nowMs()
+      listener.changes.begin()
+    }
+  }
+
+  get isListening(): boolean {
+    return this.#listener.channels.eventsWanted
+  }
+
+  /** The chains whose events this server sends. A proxy sends those of all chains, and of all databases. */
+  get #reported(): readonly ChainConfig[] {
+    const { proxies, store, topology } = this.#listener
+    if (proxies) return store.chains.filter(({ removed }) => !removed)
+    const { routes, leadsAny } = topology
+    return routes
+      .filter(({ isHead, isReader }) => isReader && (isHead || !leadsAny))
+      .map(({ config }) => config)
+  }
+
+  onChanges(items: readonly FeedItem[]): void {
+    if (!this.isListening) return
+    const reported = this.#listener.proxies ? null : this.#checkReported()
+    for (const { chain, change } of items) {
+      const last = this.#last.get(chain)
+      this.#last.set(chain, change)
+      // A command produces only one event, even if it sets many fields.
+      if (last !== undefined && isSameEvent(last, change)) continue
+      if (reported?.some((config) => config.chain === chain) ?? true) this.#tell(change)
+    }
+  }
+
+  onLost(chain: ChainId | null): void {
+    if (chain === null || this.#before.some((config) => config.chain === chain))
+      this.#disconnect('some of them were lost')
+  }
+
+  /**
+   * Called when the change feed begins to cover more slots. Existing subscribers have missed the earlier
+   * keyspace events of these slots, so they are disconnected. A server that is not a proxy disconnects them
+   * only if it sends the events of the chain `added`.
+   */
+  onBegun(added: ChainId | null): void {
+    if (this.#listener.proxies || this.#reported.some(({ chain }) => chain === added))
+      this.#disconnect('it has subscribed before this server followed all its chains')
+  }
+
+  onTick(): void {
+    const { changes, ports } = this.#listener
+    const reported = this.#checkReported()
+    if (ports.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
+    if (reported.length === 0) this.#disconnect('this server is in no chain')
+    else if (changes.silentMs(reported) >= SILENCE_MS) this.#disconnect('some chain does not confirm them')
+  }
+
+  /**
+   * Returns the chains whose keyspace events this server sends now. If it no longer sends the events of some
+   * slots, it disconnects the subscribers, because they would miss these events.
+   */
+  #checkReported(): readonly ChainConfig[] {
+    const reported = this.#reported
+    if (!this.#listener.proxies && !rangesHaveAll(slotsOf(reported), slotsOf(this.#before)))
+      this.#disconnect('another server reports some of them now')
+    this.#before = reported
+    return reported
+  }
+
+  #disconnect(reason: string): void {
+    const { changes, channels, ports } = this.#listener
+    this.#sinceMs = ports.timers.nowMs()
+    // Disconnect nobody if keyspace events are off. A subscriber of the pattern `*` then expects only
+    // published messages, so it misses nothing.
+    if (!changes.isSupported || !/[KE]/.test(this.classes)) return
+    // Rule: silent-subscriber
+    for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
+  }
+
+  #tell(change: ReadChange): void {
+    const { channels, proxies } = this.#listener
+    const { database, name } = proxies ? inDatabase(change.key) : { database: '0', name: change.key }
+    for (const event of eventsOf(change)) {
+      if (!this.classes.includes('A') && !this.classes.includes(CLASS_OF[event])) continue
+      if (this.classes.includes('K'))
+        channels.tell('channels', `__keyspace@${database}__:${name}`, latin1(event))
+      if (this.classes.includes('E'))
+        channels.tell('channels', `__keyevent@${database}__:${event}`, latin1(name))
+    }
+  }
+}
+
+/**
+ * True if both changes belong to one event: the same log entry changed fields of the same hash in the same
+ * way.
+ */
+function isSameEvent(one: ReadChange, other: ReadChange): boolean {
+  if (one.field === null || other.field === null || one.seq !== other.seq) return false
+  return one.key === other.key && one.type === other.type && (one.value === null) === (other.value === null)
+}

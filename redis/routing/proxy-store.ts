@@ -1,0 +1,286 @@
+/**
+ * The store of a Redis proxy, which answers for the keys of all servers. It reaches other servers through a
+ * *native client*: Catenary's own client library, which also handles retries.
+ */
+
+import type { Destination, Operation } from '../../client/core/events.ts'
+import { CLIENT_LIMITS } from '../../client/core/limits.ts'
+import { createClientState } from '../../client/core/state.ts'
+import { Engine } from '../../client/engine.ts'
+import { addressText } from '../../protocol/address.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ClusterMap } from '../../protocol/cluster.ts'
+import { keysOfCommand } from '../../protocol/command-keys.ts'
+import type {
+  ChangesCommand,
+  ChangesResult,
+  Failure,
+  ReadCommand,
+  WriteCommand,
+  WriteResult,
+} from '../../protocol/commands.ts'
+import { ERRORS, type StoreError } from '../../protocol/errors.ts'
+import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
+import { bytesOfCommand } from '../../protocol/message-bytes.ts'
+import { SLOT_COUNT, slotOf } from '../../protocol/slots.ts'
+import type { Address, Transport, TransportEvents } from '../../protocol/transport.ts'
+import type { ClusterView } from '../../server/cluster-view.ts'
+import type { Scheduler } from '../../server/scheduler.ts'
+import type { RedisPorts } from '../listener/ports.ts'
+import type { ReadDone, RedisStore, WriteDone, WriteLane } from './redis-store.ts'
+import { isWriter } from './topology.ts'
+import { isElsewhere, ProxyLane } from './write-lane.ts'
+
+const TIMEOUT_MS = 10_000
+const CONNECT_TIMEOUT_MS = 5_000
+
+interface ProxyStoreOptions {
+  readonly local: RedisStore
+  readonly ports: RedisPorts
+  /**
+   * The address at which this server accepts Catenary's own (native) protocol. Null if the transport finds
+   * servers by name.
+   */
+  readonly address: Address | null
+  /** This server's site. Forwarded reads go to members in that site, if the chain has any. */
+  readonly site?: string | undefined
+  /**
+   * Opens the transport with which the proxy forwards requests to other servers, under the name `self`. It
+   * logs in as a process of the cluster, because the listener has already checked the Redis client's
+   * permissions.
+   */
+  dial(self: string, events: TransportEvents): Transport | Promise<Transport>
+}
+
+export class ProxyStore implements RedisStore {
+  readonly #local: RedisStore
+  readonly #options: ProxyStoreOptions
+  /**
+   * The client (of Catenary's own library) that forwards requests to other servers. It is opened when it is
+   * first needed.
+   */
+  #engine: Promise<Engine> | null = null
+  /** The number and total size of the forwarded writes that are still in flight. */
+  readonly #forwarded = { count: 0, bytes: 0 }
+  #closed = false
+  #nextLane = SLOT_COUNT
+  /**
+   * The client that forwards requests, once it knows the cluster. The next field is the last cluster map that
+   * this server passed to that client.
+   */
+  #started: Engine | null = null
+  #sharedMap: ClusterMap | null = null
+
+  constructor(options: ProxyStoreOptions) {
+    this.#local = options.local
+    this.#options = options
+  }
+
+  get id(): ServerId {
+    return this.#local.id
+  }
+
+  get view(): ClusterView {
+    return this.#local.view
+  }
+
+  get scheduler(): Scheduler {
+    return this.#local.scheduler
+  }
+
+  /**
+   * Returns the configurations of all chains, preferably as the forwarding client knows them. If this server
+   * is cut off from the coordinators, its own configurations are outdated, but that client still learns newer
+   * ones.
+   */
+  get chains(): readonly ChainConfig[] {
+    const { map } = this.view
+    if (this.#started === null) return map.chains
+    if (map !== this.#sharedMap) this.#started.learnMap(map)
+    this.#sharedMap = map
+    return this.#started.configs
+  }
+
+  updateTime(): void {
+    this.#local.updateTime()
+  }
+
+  changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void {
+    if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
+    this.#local.changes(chain, command, (result) => {
+      // If the local replica no longer has the requested changes in its log, ask another replica, which may
+      // still have them.
+      const isLost = result.type === 'failure' && result.code === 'POSITION_LOST'
+      if (isLost || isElsewhere(result)) this.#readElsewhere(chain, command, done)
+      else done(result)
+    })
+  }
+
+  tellOthers(payload: Uint8Array): void {
+    this.#local.tellOthers(payload)
+  }
+
+  set onTold(onTold: (payload: Uint8Array) => void) {
+    this.#local.onTold = onTold
+  }
+
+  keyCount(chain: ChainId): number | null {
+    return this.#local.keyCount(chain)
+  }
+
+  committed(chain: ChainId): number {
+    return this.#local.committed(chain)
+  }
+
+  /** Whether this server answers reads of the chain. */
+  #reads(chain: ChainId): boolean {
+    const members = this.view.config(chain)?.members ?? []
+    return members.some(({ server, serving }) => server === this.id && serving)
+  }
+
+  read(chain: ChainId, command: ReadCommand, done: ReadDone): void {
+    if (!this.#reads(chain)) return this.#readElsewhere(chain, command, done)
+    this.#local.read(chain, command, (result) => {
+      if (isElsewhere(result)) this.#readElsewhere(chain, command, done)
+      else done(result)
+    })
+  }
+
+  write(chain: ChainId, command: WriteCommand, done: WriteDone): void {
+    this.openLane().write(chain, command, done)
+  }
+
+  /**
+   * Opens a lane (a queue of ordered writes) for one Redis connection. Each connection has its own, so that
+   * it never waits for the writes of another connection.
+   */
+  openLane(): WriteLane {
+    // Rule: proxy-reorders
+    const lanes = [this.#nextLane++]
+    return new ProxyLane({
+      local: this.#local.openLane(),
+      configOf: (chain) => this.view.config(chain),
+      isHead: (config) => config !== null && isWriter(this, config),
+      forward: (chain, command, done) => this.#writeElsewhere(chain, command, lanes, done),
+      // Without a leader, the native client does not keep writes in order. So they are sent one at a time.
+      hasRoom: () =>
+        this.view.protocol.writers === 'head' &&
+        this.#forwarded.count < CLIENT_LIMITS.outstandingMax / 2 &&
+        this.#forwarded.bytes < CLIENT_LIMITS.outstandingBytesMax / 2,
+    })
+  }
+
+  sizeAtHead(chain: ChainId, key: Key): number | null {
+    return this.#local.sizeAtHead(chain, key)
+  }
+
+  #readElsewhere<Result>(
+    chain: ChainId,
+    command: ReadCommand | ChangesCommand,
+    done: (result: Result | Failure) => void,
+  ): void {
+    const bytes = command.type === 'get' ? command.keys.reduce((sum, key) => sum + key.length, 0) : 64
+    const destination = destinationOf(chain, command)
+    const consistency = { type: 'strong' } as const
+    const request = { type: 'read', destination, command, consistency, policy: 'spread', bytes } as const
+    this.#submit((id) => ({ id, timeoutMs: TIMEOUT_MS, ...request }), done)
+  }
+
+  #writeElsewhere(chain: ChainId, command: WriteCommand, lanes: readonly number[], done: WriteDone): void {
+    const [destination, bytes] = [destinationOf(chain, command), 64 + bytesOfCommand(command)]
+    this.#forwarded.count++
+    this.#forwarded.bytes += bytes
+    this.#submit<WriteResult>(
+      (id) => ({ id, type: 'write', destination, command, lanes, bytes, timeoutMs: TIMEOUT_MS }),
+      (result) => {
+        this.#forwarded.count--
+        this.#forwarded.bytes -= bytes
+        done(result)
+      },
+    )
+  }
+
+  /**
+   * Forwards a request to another server through Catenary's own client. Requests are passed on in the order
+   * of the calls, so those of each Redis connection stay in order.
+   */
+  #submit<Result>(
+    request: (id: Operation['id']) => Operation,
+    done: (result: Result | Failure) => void,
+  ): void {
+    if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
+    const use = (engine: Engine) => {
+      const operation = request(engine.newId())
+      engine.submit(operation, {
+        done: (result) => done(result as Result),
+        failed: (error) => done(failureOf(error, operation)),
+      })
+    }
+    this.#engine ??= this.#open()
+    this.#engine.then(use, (error: unknown) => {
+      this.#engine = null
+      const reason = error instanceof Error ? error.message : String(error)
+      done({ type: 'failure', code: 'OVERLOADED', message: `no other server can be reached: ${reason}` })
+    })
+  }
+
+  async #open(): Promise<Engine> {
+    const { address, site, ports, dial } = this.#options
+    const self = `client-${Buffer.from(ports.randomBytes(8)).toString('hex')}`
+    const peer = address === null ? this.id : `@${addressText(address)}`
+    const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
+    const state = createClientState({
+      bootstrap: [peer],
+      rng: ports.rng,
+      zone: null,
+      site,
+      exactlyOnce: true,
+      limits: CLIENT_LIMITS,
+      clusterId: this.view.map.clusterId,
+    })
+    const engine = new Engine({ state, bootstrap, loop: ports })
+    const opened = await dial(self, engine.events)
+    try {
+      if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
+        throw new Error('this server has not told of any chain')
+      this.#started = engine
+      return engine
+    } catch (error) {
+      await engine.close()
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    const engine = await this.#engine?.catch(() => null)
+    await engine?.close()
+  }
+}
+
+/**
+ * Chooses where to forward a command. A command with a key is addressed to the key's slot instead of a chain,
+ * so that it still arrives if the slot moves to another chain.
+ */
+function destinationOf(chain: ChainId, command: ReadCommand | ChangesCommand | WriteCommand): Destination {
+  const [key] = command.type === 'changes' ? [] : keysOfCommand(command)
+  return key === undefined ? { type: 'chain', chain } : { type: 'slot', slot: slotOf(key) }
+}
+
+/**
+ * Converts the error of a forwarded request, which has already been retried, to a failure for the Redis
+ * client. A temporary error tells the client to retry later, unless the request is a write that may have been
+ * applied.
+ */
+function failureOf(error: StoreError, operation: Operation): Failure {
+  const { code, outcome } = error
+  // Pass WRONG_CHAIN on unchanged for a scan. The scan chooses which chains to read, so it must learn that
+  // slots have moved.
+  if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
+    return { type: 'failure', code, message: error.message }
+  const isDefinite = outcome === 'definite'
+  if (isDefinite && ERRORS[code].retry !== 'never')
+    return { type: 'failure', code: 'OVERLOADED', message: error.message }
+  const isDoubtful = !isDefinite && ERRORS[code].outcome === 'definite'
+  return { type: 'failure', code: isDoubtful ? 'TIMEOUT' : code, message: error.message }
+}

@@ -1,0 +1,74 @@
+/**
+ * The store behind the listener: the replicas of this server, or of all servers if the listener is a proxy.
+ */
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type {
+  ChangesCommand,
+  ChangesResult,
+  Failure,
+  ReadCommand,
+  ReadResult,
+  WriteCommand,
+  WriteResult,
+} from '../../protocol/commands.ts'
+import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
+import type { ClusterView } from '../../server/cluster-view.ts'
+import type { Scheduler } from '../../server/scheduler.ts'
+
+export type ReadDone = (result: ReadResult | Failure) => void
+export type WriteDone = (result: WriteResult | Failure) => void
+
+/**
+ * A lane: the queue of ordered writes of one Redis connection. The writes are applied in the order of the
+ * calls to `write`.
+ */
+export interface WriteLane {
+  /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
+  mayFollow(chain: ChainId): boolean
+  /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
+  write(chain: ChainId, command: WriteCommand, done: WriteDone): void
+}
+
+/**
+ * The operations with which the Redis listener reads and writes the chains. Each `done` callback is called
+ * once, perhaps before the method returns. It must not call the store.
+ */
+export interface RedisStore {
+  readonly id: ServerId
+  readonly view: ClusterView
+  /**
+   * The newest configurations that the store knows. They are consistent: a slot move has finished in both of
+   * its chains or in neither.
+   */
+  readonly chains: readonly ChainConfig[]
+  readonly scheduler: Scheduler
+  /**
+   * Passes the current time to the replicas. Call it before a request to the store, except in work that the
+   * scheduler runs.
+   */
+  updateTime(): void
+  read(chain: ChainId, command: ReadCommand, done: ReadDone): void
+  /** Sends a write that is not ordered relative to any other write. */
+  write(chain: ChainId, command: WriteCommand, done: WriteDone): void
+  openLane(): WriteLane
+  /**
+   * Returns the size of a key's newest value at the head, committed or not, or -1 if the key is absent.
+   * Returns null if this server could not append a write to the chain's log right now, for example because
+   * the head is on another server.
+   */
+  sizeAtHead(chain: ChainId, key: Key): number | null
+  /** Reads committed changes from this server's replica. It waits a while if there are none. */
+  changes(chain: ChainId, command: ChangesCommand, done: (result: ChangesResult | Failure) => void): void
+  /** Sends a message to the listeners of all other servers. It arrives at most once. */
+  tellOthers(payload: Uint8Array): void
+  /** Called with each message from the listener of another server. */
+  onTold: (payload: Uint8Array) => void
+  /**
+   * Returns the number of committed keys in this server's replica of the chain, or null if it is not known.
+   */
+  keyCount(chain: ChainId): number | null
+  /** The newest entry that this server's replica of the chain has committed. */
+  committed(chain: ChainId): number
+  /** Closes connections that the store has opened. */
+  close?(): Promise<void>
+}
