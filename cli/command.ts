@@ -1,6 +1,6 @@
 /** A helper for defining yargs commands, so that each command's file needs no boilerplate. */
 import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
-import { FOLDED, HELP_ALL } from './option-groups.ts'
+import { FOLDED, HELP_ALL } from './options/option-groups.ts'
 
 type Table = Readonly<Record<string, Options>>
 

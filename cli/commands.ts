@@ -1,6 +1,6 @@
 import type { CommandModule } from 'yargs'
 import { CLUSTER_COMMANDS, type CommandLoaders, loaderOf } from './cluster-commands.ts'
-import { HELP_ALL } from './option-groups.ts'
+import { HELP_ALL } from './options/option-groups.ts'
 
 /** All commands. Each of them needs a place in overview.ts. */
 const COMMANDS: CommandLoaders = {

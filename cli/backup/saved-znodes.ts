@@ -4,7 +4,7 @@ import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { isInTree, PATHS, TREE } from '../../runtime/cluster-znodes.ts'
 import { ITEMS_BYTES, type SavedZnode } from '../../server/backup/format.ts'
-import { childPath, createsOf, descendants, isHidden, skipNumbers } from '../znodes.ts'
+import { childPath, createsOf, descendants, isHidden, skipNumbers } from '../coordinators/znodes.ts'
 
 /** Number of znodes that are read at a time. */
 const READ_AT_ONCE = 100

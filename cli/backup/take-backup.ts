@@ -21,7 +21,7 @@ import {
 } from '../../server/backup/format.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import type { ClusterTree } from '../cluster-tree.ts'
+import type { ClusterTree } from '../cluster/cluster-tree.ts'
 import { BackupWriter } from './backup-file.ts'
 import type { SavedTree } from './saved-znodes.ts'
 

@@ -8,7 +8,7 @@ import { readHistory } from '../../sim/checker/formats/read-history.ts'
 import type { ModelName } from '../../sim/checker/operations.ts'
 import type { Conclusion, Verdict } from '../../sim/checker/verdict.ts'
 import { renderPage } from '../../sim/verdict-page/render.ts'
-import { note, say, sayJson } from '../output.ts'
+import { note, say, sayJson } from '../output/print.ts'
 import { SearchProgress } from './search-progress.ts'
 import { jsonOf, verdictLines } from './verdict-text.ts'
 

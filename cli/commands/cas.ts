@@ -1,7 +1,7 @@
-import { toWhole, UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { required, text } from '../option-kinds.ts'
-import { jsonOption, storeOptions, withStore } from '../store.ts'
+import { required, text } from '../options/option-kinds.ts'
+import { toWhole, UsageError } from '../options/parse-values.ts'
+import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
 import { tellOutcome } from './put.ts'
 
 export const casCommand = command({

@@ -1,7 +1,7 @@
 import { MODEL_NAMES } from '../../sim/checker/formats/ndjson.ts'
-import { toDuration, UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { flag, flagOn, numberOr, several, text } from '../option-kinds.ts'
+import { flag, flagOn, numberOr, several, text } from '../options/option-kinds.ts'
+import { toDuration, UsageError } from '../options/parse-values.ts'
 
 export const checkCommand = command({
   command: 'check <files..>',

@@ -9,14 +9,14 @@ import {
   compactionReportFromJson,
 } from '../../runtime/compaction-znodes.ts'
 import { sizeText } from '../../runtime/number-text.ts'
-import { toDuration } from '../arguments.ts'
-import { type ClusterTree, chainNamed, knownServers, readClusterTree } from '../cluster-tree.ts'
+import { type ClusterTree, chainNamed, knownServers, readClusterTree } from '../cluster/cluster-tree.ts'
 import { command } from '../command.ts'
-import { ensembleOptions, withEnsemble } from '../ensemble.ts'
-import { text } from '../option-kinds.ts'
-import { exitAfter, fail, interrupted, msText, note, say, sayJson } from '../output.ts'
-import { jsonOption } from '../store.ts'
-import { unlessAbsent } from '../znodes.ts'
+import { unlessAbsent } from '../coordinators/znodes.ts'
+import { text } from '../options/option-kinds.ts'
+import { toDuration } from '../options/parse-values.ts'
+import { exitAfter, fail, interrupted, msText, note, say, sayJson } from '../output/print.ts'
+import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
+import { jsonOption } from '../target/connect-store.ts'
 
 /** The store of one chain at one server. */
 interface Store {

@@ -1,11 +1,11 @@
 import { DURABILITIES, KEY_DISTRIBUTIONS, ROUTES } from '../../compare/experiment/description.ts'
 import { METRIC_NAMES } from '../../compare/experiment/metrics.ts'
 import { command } from '../command.ts'
-import { flag, number, text, textOr } from '../option-kinds.ts'
-import { splitList } from '../options.ts'
-import { connectOptionsOf, storeOptions } from '../store.ts'
+import { flag, number, text, textOr } from '../options/option-kinds.ts'
+import { splitList } from '../options/shared-options.ts'
+import { refuseOptions, refuseOtherOptions, writtenOptions } from '../options/unused-options.ts'
+import { connectOptionsOf, storeOptions } from '../target/connect-store.ts'
 import { targetOf } from '../target/target.ts'
-import { refuseOptions, refuseOtherOptions, writtenOptions } from '../unused-options.ts'
 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
 

@@ -1,10 +1,10 @@
 import type { Client } from '../../client/index.ts'
-import { toWhole, UsageError } from '../arguments.ts'
-import { showLine } from '../bytes.ts'
 import { command } from '../command.ts'
-import { several, text } from '../option-kinds.ts'
-import { Lines } from '../output.ts'
-import { jsonOption, storeOptions, withStore } from '../store.ts'
+import { several, text } from '../options/option-kinds.ts'
+import { toWhole, UsageError } from '../options/parse-values.ts'
+import { showLine } from '../output/bytes-as-text.ts'
+import { Lines } from '../output/print.ts'
+import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
 import { tellOutcome } from './put.ts'
 
 const OUTSTANDING = 256

@@ -1,6 +1,6 @@
 import { DURABILITIES } from '../../protocol/cluster.ts'
 import { command } from '../command.ts'
-import { flag, text, textOr } from '../option-kinds.ts'
+import { flag, text, textOr } from '../options/option-kinds.ts'
 
 export const demoCommand = command({
   command: 'demo',

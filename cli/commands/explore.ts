@@ -4,12 +4,12 @@ import { BROKEN_CHAINS, BROKEN_RAFTS } from '../../sim/explore/broken-scopes.ts'
 import { CHAIN_SCOPE } from '../../sim/explore/chain/scope.ts'
 import { MOVE_SCOPE } from '../../sim/explore/move/scope.ts'
 import { RAFT_SCOPE } from '../../sim/explore/raft/model.ts'
-import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
 import { exploreChain, exploreMove, exploreRaft } from '../explore/explore.ts'
-import { wholeWithin } from '../numbers.ts'
-import { flag, number, numberOr, text } from '../option-kinds.ts'
-import { refuseOptions, refuseOtherOptions } from '../unused-options.ts'
+import { wholeWithin } from '../options/number-ranges.ts'
+import { flag, number, numberOr, text } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { refuseOptions, refuseOtherOptions } from '../options/unused-options.ts'
 
 const options = {
   members: number('Members of the chain, or of the ensemble. Default: 3; for a move, 2'),

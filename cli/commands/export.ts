@@ -1,16 +1,16 @@
 import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node:fs'
 import { finished } from 'node:stream/promises'
 import type { Client } from '../../client/index.ts'
-import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { flag, textOr } from '../option-kinds.ts'
-import { prefixOption } from '../options.ts'
-import { exitAfter, interrupted, Lines, note } from '../output.ts'
+import { flag, textOr } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { prefixOption } from '../options/shared-options.ts'
+import { exitAfter, interrupted, Lines, note } from '../output/print.ts'
 import { Progress } from '../records/progress.ts'
 import { type ImportRecord, recordLine } from '../records/record.ts'
 import { RESP_FAILURE, RespCommands } from '../records/resp.ts'
 import { recordsOf } from '../records/store-records.ts'
-import { storeOptions, withStore } from '../store.ts'
+import { storeOptions, withStore } from '../target/connect-store.ts'
 
 export const exportCommand = command({
   command: 'export [file]',

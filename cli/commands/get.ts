@@ -1,13 +1,13 @@
 import { READ_POLICIES } from '../../client/core/events.ts'
 import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import { toConsistency, UsageError } from '../arguments.ts'
-import { quoted, showLine, showText } from '../bytes.ts'
 import { command } from '../command.ts'
-import { flag, several, textOr } from '../option-kinds.ts'
-import { fail, Lines } from '../output.ts'
+import { flag, several, textOr } from '../options/option-kinds.ts'
+import { toConsistency, UsageError } from '../options/parse-values.ts'
+import { quoted, showLine, showText } from '../output/bytes-as-text.ts'
+import { fail, Lines } from '../output/print.ts'
 import { jsonBytes } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStore } from '../store.ts'
+import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
 
 /** The number of keys that fit into one command, even if every key has the maximum length. */
 const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX

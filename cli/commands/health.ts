@@ -1,11 +1,11 @@
 import type { LiveHealth } from '../../learn/live/snapshot.ts'
-import { MIB } from '../cluster-status.ts'
+import { MIB } from '../cluster/cluster-status.ts'
 import { command } from '../command.ts'
-import { ensembleOptions } from '../ensemble.ts'
 import { lookAtAll } from '../health/look.ts'
 import { type Findings, problemsOf, progressOf } from '../health/problems.ts'
-import { say, sayJson, table } from '../output.ts'
-import { jsonOption } from '../store.ts'
+import { say, sayJson, table } from '../output/print.ts'
+import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { jsonOption } from '../target/connect-store.ts'
 import { type Target, targetOf } from '../target/target.ts'
 
 export const healthCommand = command({

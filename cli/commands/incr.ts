@@ -1,8 +1,8 @@
-import { toWhole } from '../arguments.ts'
 import { command } from '../command.ts'
-import { required, textOr } from '../option-kinds.ts'
-import { say, sayJson } from '../output.ts'
-import { jsonOption, storeOptions, withStore } from '../store.ts'
+import { required, textOr } from '../options/option-kinds.ts'
+import { toWhole } from '../options/parse-values.ts'
+import { say, sayJson } from '../output/print.ts'
+import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
 
 export const incrCommand = command({
   command: 'incr <key> [by]',

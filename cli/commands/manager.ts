@@ -1,5 +1,6 @@
 import { command } from '../command.ts'
-import { insecureOption, refuseOpenBind } from '../open-binds.ts'
+import { insecureOption, refuseOpenBind } from '../options/open-binds.ts'
+import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../options/secret-option.ts'
 import {
   clusterShapeOf,
   clusterShapeOptions,
@@ -7,10 +8,9 @@ import {
   httpOptions,
   logOption,
   splitList,
-} from '../options.ts'
-import { runUntilSignal } from '../run.ts'
-import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../secret-option.ts'
-import { serverTlsOptions, tlsFilesOf } from '../tls-options.ts'
+} from '../options/shared-options.ts'
+import { serverTlsOptions, tlsFilesOf } from '../options/tls-options.ts'
+import { runUntilSignal } from '../run-until-signal.ts'
 
 export const managerCommand = command({
   command: 'manager',

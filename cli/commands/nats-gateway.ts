@@ -1,11 +1,11 @@
 import { packageVersion } from '../../runtime/package-version.ts'
 import { MEMBER_UNIT } from '../../transport/certificates.ts'
-import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { flag, text } from '../option-kinds.ts'
-import { httpOptions, logOption } from '../options.ts'
-import { runUntilSignal } from '../run.ts'
-import { connectStore, storeOptions } from '../store.ts'
+import { flag, text } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { httpOptions, logOption } from '../options/shared-options.ts'
+import { runUntilSignal } from '../run-until-signal.ts'
+import { connectStore, storeOptions } from '../target/connect-store.ts'
 import { type Target, targetOf } from '../target/target.ts'
 
 const options = {

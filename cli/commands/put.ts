@@ -1,11 +1,11 @@
 import type { PutOptions, WriteOutcome } from '../../client/index.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { toDuration, toWhole, UsageError } from '../arguments.ts'
-import { quoted } from '../bytes.ts'
 import { command } from '../command.ts'
-import { flag, required, text } from '../option-kinds.ts'
-import { fail, say, sayJson } from '../output.ts'
-import { jsonOption, storeOptions, withStore } from '../store.ts'
+import { flag, required, text } from '../options/option-kinds.ts'
+import { toDuration, toWhole, UsageError } from '../options/parse-values.ts'
+import { quoted } from '../output/bytes-as-text.ts'
+import { fail, say, sayJson } from '../output/print.ts'
+import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
 import { itemJson } from './get.ts'
 
 export const putCommand = command({

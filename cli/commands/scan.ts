@@ -1,12 +1,12 @@
 import type { ScanItem, ScanOptions } from '../../client/index.ts'
-import { toConsistency, toWhole } from '../arguments.ts'
-import { showLine } from '../bytes.ts'
 import { command } from '../command.ts'
-import { flag, text } from '../option-kinds.ts'
-import { prefixOption } from '../options.ts'
-import { Lines } from '../output.ts'
+import { flag, text } from '../options/option-kinds.ts'
+import { toConsistency, toWhole } from '../options/parse-values.ts'
+import { prefixOption } from '../options/shared-options.ts'
+import { showLine } from '../output/bytes-as-text.ts'
+import { Lines } from '../output/print.ts'
 import { jsonBytes } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStore } from '../store.ts'
+import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
 import { itemJson, readOptions } from './get.ts'
 
 const PAGE_SIZE = 256

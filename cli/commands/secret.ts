@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { closeSync, fchmodSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { command } from '../command.ts'
-import { say } from '../output.ts'
+import { say } from '../output/print.ts'
 
 const SECRET_BYTES = 32
 /** The file mode that lets only the owner read and write. */

@@ -1,13 +1,19 @@
 import { CHAIN_LIMITS } from '../../chain/limits.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { command } from '../command.ts'
-import { insecureOption, refuseOpenBind } from '../open-binds.ts'
-import { flag, number, numberOr, required, text, textOr } from '../option-kinds.ts'
-import { clusterOption, coordinatorOption, logOption, splitList, transportOption } from '../options.ts'
-import { runUntilSignal } from '../run.ts'
-import { secretOf, secretOption } from '../secret-option.ts'
-import { serverTlsOptions, tlsFilesOf } from '../tls-options.ts'
-import { refuseOptions } from '../unused-options.ts'
+import { insecureOption, refuseOpenBind } from '../options/open-binds.ts'
+import { flag, number, numberOr, required, text, textOr } from '../options/option-kinds.ts'
+import { secretOf, secretOption } from '../options/secret-option.ts'
+import {
+  clusterOption,
+  coordinatorOption,
+  logOption,
+  splitList,
+  transportOption,
+} from '../options/shared-options.ts'
+import { serverTlsOptions, tlsFilesOf } from '../options/tls-options.ts'
+import { refuseOptions } from '../options/unused-options.ts'
+import { runUntilSignal } from '../run-until-signal.ts'
 
 export const serverCommand = command({
   command: 'server',

@@ -3,12 +3,12 @@ import type { InferredOptionTypes } from 'yargs'
 import { REPLICATIONS } from '../../protocol/replication.ts'
 import { ALL_KINDS, BEYOND_PROMISES, parseFaults } from '../../sim/faults/kinds.ts'
 import { planFromJson } from '../../sim/faults/plan-json.ts'
-import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { wholeWithin } from '../numbers.ts'
-import { flag, number, numberOr, text } from '../option-kinds.ts'
+import { wholeWithin } from '../options/number-ranges.ts'
+import { flag, number, numberOr, text } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { refuseOptions } from '../options/unused-options.ts'
 import type { SimChoice } from '../sim/one.ts'
-import { refuseOptions } from '../unused-options.ts'
 
 const options = {
   seed: number('Run this seed alone'),

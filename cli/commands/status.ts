@@ -9,13 +9,13 @@ import {
   replicaTable,
   serverLine,
   statusJson,
-} from '../cluster-status.ts'
+} from '../cluster/cluster-status.ts'
+import { isForGood, serverStatuses } from '../cluster/server-statuses.ts'
 import { command } from '../command.ts'
-import { ensembleOptions } from '../ensemble.ts'
-import { flag } from '../option-kinds.ts'
-import { interrupted, note, say } from '../output.ts'
-import { isForGood, serverStatuses } from '../server-statuses.ts'
-import { jsonOption } from '../store.ts'
+import { flag } from '../options/option-kinds.ts'
+import { interrupted, note, say } from '../output/print.ts'
+import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { jsonOption } from '../target/connect-store.ts'
 import { targetOf } from '../target/target.ts'
 
 const options = {

@@ -1,10 +1,10 @@
 import { fileURLToPath } from 'node:url'
 import { FAULT_KINDS, type FaultKind } from '../../sim/torture/faults.ts'
 import { checkTransport } from '../../transport/open-client.ts'
-import { UsageError } from '../arguments.ts'
 import { command } from '../command.ts'
-import { numberWithin, wholeWithin } from '../numbers.ts'
-import { number, numberOr, text, textOr } from '../option-kinds.ts'
+import { numberWithin, wholeWithin } from '../options/number-ranges.ts'
+import { number, numberOr, text, textOr } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
 
 export const tortureCommand = command({
   command: 'torture',

@@ -1,11 +1,6 @@
 import type { InferredOptionTypes } from 'yargs'
 import { type Grant, textOfGrant } from '../../protocol/access.ts'
 import { newRecord } from '../../runtime/security/passwords.ts'
-import { command } from '../command.ts'
-import { ensembleOptions } from '../ensemble.ts'
-import { say, sayJson, table } from '../output.ts'
-import { newPassword, passwordFileOption } from '../password.ts'
-import { jsonOption } from '../store.ts'
 import {
   addUser,
   changeUser,
@@ -20,7 +15,12 @@ import {
   withGrants,
   withoutGrants,
   withUsers,
-} from '../users.ts'
+} from '../cluster/users.ts'
+import { command } from '../command.ts'
+import { newPassword, passwordFileOption } from '../options/read-password.ts'
+import { say, sayJson, table } from '../output/print.ts'
+import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { jsonOption } from '../target/connect-store.ts'
 
 /** These commands take their own login from the URL or the profile, because `user` is the user to change. */
 const { user: _user, 'password-file': _passwordFile, ...loginOptions } = ensembleOptions

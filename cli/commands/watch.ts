@@ -1,11 +1,11 @@
 import type { Change } from '../../client/index.ts'
-import { toWhole, UsageError } from '../arguments.ts'
-import { showLine } from '../bytes.ts'
 import { command } from '../command.ts'
-import { flag, text, textOr } from '../option-kinds.ts'
-import { interrupted, Lines, note } from '../output.ts'
+import { flag, text, textOr } from '../options/option-kinds.ts'
+import { toWhole, UsageError } from '../options/parse-values.ts'
+import { showLine } from '../output/bytes-as-text.ts'
+import { interrupted, Lines, note } from '../output/print.ts'
 import { changeJson, isNewExpiry } from '../records/json-records.ts'
-import { jsonOption, storeOptions, withStore } from '../store.ts'
+import { jsonOption, storeOptions, withStore } from '../target/connect-store.ts'
 
 export const watchCommand = command({
   command: 'watch [prefix]',

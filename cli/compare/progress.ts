@@ -2,7 +2,7 @@
  * Shows the progress of a comparison on standard error: a bar in a terminal, otherwise a line now and then.
  */
 import cliProgress from 'cli-progress'
-import { note } from '../output.ts'
+import { note } from '../output/print.ts'
 
 const LINE_EVERY_MS = 15_000
 /** Before this share of the work is done, its pace says too little about the time that is left. */

@@ -21,8 +21,8 @@ import {
 } from '../../compare/results.ts'
 import { parseResults, resultsText } from '../../compare/results-file.ts'
 import { simulate } from '../../compare/simulate/simulate.ts'
-import { UsageError } from '../arguments.ts'
-import { abortOnSignal, INTERRUPTED, note, say, table } from '../output.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { abortOnSignal, INTERRUPTED, note, say, table } from '../output/print.ts'
 import { builtInNames, outputNameOf, PACKAGE_FOLDER, readExperiment } from './experiment-files.ts'
 import { Progress } from './progress.ts'
 

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
 import { withoutSecrets } from '../../transport/nats-url.ts'
-import { msText } from '../output.ts'
+import { msText } from '../output/print.ts'
 import type { Cost } from './load.ts'
 import type { Verdict } from './verify.ts'
 

@@ -2,8 +2,8 @@
 import { DEFAULT_PORT } from '../../client/url.ts'
 import { dial, LOOPBACK } from '../../launcher/forwarder.ts'
 import { isFree } from '../../launcher/free-ports.ts'
-import { UsageError } from '../arguments.ts'
-import { wholeWithin } from '../numbers.ts'
+import { wholeWithin } from '../options/number-ranges.ts'
+import { UsageError } from '../options/parse-values.ts'
 
 /** The usual port of each option. */
 export const USUAL_PORTS = {

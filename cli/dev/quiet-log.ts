@@ -1,5 +1,5 @@
 /** The log of a `catenary dev` that was started without `--log-level`. */
-import { readableLog } from '../readable-log.ts'
+import { readableLog } from '../output/readable-log.ts'
 
 /** A start that takes longer than this prints its warnings, because they say what it waits for. */
 const SLOW_START_MS = 10_000

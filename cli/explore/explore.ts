@@ -9,7 +9,7 @@ import { MoveModel } from '../../sim/explore/move/model.ts'
 import type { MoveScope } from '../../sim/explore/move/scope.ts'
 import { RaftModel, type RaftScope } from '../../sim/explore/raft/model.ts'
 import { type Model, Search } from '../../sim/explore/search.ts'
-import { note, say, sayJson } from '../output.ts'
+import { note, say, sayJson } from '../output/print.ts'
 
 interface ExploreLimits {
   readonly depthMax: number

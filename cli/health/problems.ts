@@ -1,9 +1,9 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
 import type { ServerStatus } from '../../client/index.ts'
-import { alarmsOf, type ChainPicture, lagOf, notesOf, statusesOf } from '../cluster-status.ts'
-import type { ClusterTree } from '../cluster-tree.ts'
-import type { SeenMember } from '../look-at-members.ts'
+import { alarmsOf, type ChainPicture, lagOf, notesOf, statusesOf } from '../cluster/cluster-status.ts'
+import type { ClusterTree } from '../cluster/cluster-tree.ts'
+import type { SeenMember } from '../coordinators/member-states.ts'
 
 export interface SeenCoordinator extends SeenMember {
   /** The coordinator's version, or null if it does not report one. */

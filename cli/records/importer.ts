@@ -3,7 +3,7 @@ import { Client } from '../../client/client.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
-import { quoted } from '../bytes.ts'
+import { quoted } from '../output/bytes-as-text.ts'
 import { commandsOf } from './commands.ts'
 import type { ImportRecord, MembersRecord } from './record.ts'
 

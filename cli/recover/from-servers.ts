@@ -6,7 +6,7 @@ import type { Kept } from '../../coordinator/manager-process/write-tree.ts'
 import { type ClusterOptions, newestOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { serverReportOf } from '../../server/status/report.ts'
-import { note } from '../output.ts'
+import { note } from '../output/print.ts'
 import { type Asked, askServers } from '../target/ask-servers.ts'
 import type { Target } from '../target/target.ts'
 

@@ -1,7 +1,7 @@
 import { Soak } from '../../sim/soak/soak.ts'
 import { Tally } from '../../sim/soak/tally.ts'
 import type { SeedReport } from '../../sim/soak/task.ts'
-import { interrupted, note, say, sayJson } from '../output.ts'
+import { interrupted, note, say, sayJson } from '../output/print.ts'
 import { codeVersion } from './commit.ts'
 import type { SimChoice } from './one.ts'
 import { repeatCommand, whatFailed } from './repeat.ts'

@@ -8,7 +8,7 @@ import type { SimulationResult } from '../../sim/result.ts'
 import { type SimulationOptions, simulate } from '../../sim/simulate.ts'
 import { writeHistory } from '../../sim/torture/history-file.ts'
 import { renderPage } from '../../sim/verdict-page/render.ts'
-import { note, say, sayJson } from '../output.ts'
+import { note, say, sayJson } from '../output/print.ts'
 import { codeVersion } from './commit.ts'
 import { repeatCommand, whatFailed } from './repeat.ts'
 

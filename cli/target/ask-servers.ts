@@ -11,8 +11,8 @@ import type { DataServerStatus } from '../../protocol/status.ts'
 import { type Ticket, ticketSchema } from '../../protocol/ticket.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { openClientTransport } from '../../transport/open-client.ts'
-import { UsageError } from '../arguments.ts'
-import { parseAddress } from '../options.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { parseAddress } from '../options/shared-options.ts'
 import { credentialsOf, type Target } from './target.ts'
 
 /** One server that was asked. */

@@ -1,10 +1,10 @@
 /** The options with which a command names its cluster and logs in. `settings.ts` combines them. */
 import { DEFAULT_URL } from '../../client/url.ts'
-import { CONNECTING, inGroup } from '../option-groups.ts'
-import { text, textOr } from '../option-kinds.ts'
-import { clusterOption, transportOption } from '../options.ts'
-import { type SecretArguments, secretOption } from '../secret-option.ts'
-import { clientTlsOptions, type TlsArguments } from '../tls-options.ts'
+import { CONNECTING, inGroup } from '../options/option-groups.ts'
+import { text, textOr } from '../options/option-kinds.ts'
+import { type SecretArguments, secretOption } from '../options/secret-option.ts'
+import { clusterOption, transportOption } from '../options/shared-options.ts'
+import { clientTlsOptions, type TlsArguments } from '../options/tls-options.ts'
 
 export const targetOptions = inGroup(CONNECTING, {
   url: {

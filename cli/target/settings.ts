@@ -8,10 +8,10 @@
 
 import { readFileSync } from 'node:fs'
 import { DEFAULT_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
-import { readOptionFile, UsageError } from '../arguments.ts'
-import { clusterOption, splitList } from '../options.ts'
-import { checkPair } from '../tls-options.ts'
-import { writtenOptions } from '../unused-options.ts'
+import { readOptionFile, UsageError } from '../options/parse-values.ts'
+import { clusterOption, splitList } from '../options/shared-options.ts'
+import { checkPair } from '../options/tls-options.ts'
+import { writtenOptions } from '../options/unused-options.ts'
 import type { TargetArguments } from './options.ts'
 import { type Profile, profilePath, readProfile } from './profile.ts'
 

@@ -9,8 +9,8 @@ import {
   type TortureResult,
   torture,
 } from '../../sim/torture/torture.ts'
-import { UsageError } from '../arguments.ts'
-import { abortOnSignal, INTERRUPTED, msText, table } from '../output.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { abortOnSignal, INTERRUPTED, msText, table } from '../output/print.ts'
 
 const UNKNOWN = 3
 /** Time between progress lines if the output is not a terminal. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { chainsOf } from '../../cli/cluster-status.ts'
+import { chainsOf } from '../../cli/cluster/cluster-status.ts'
 import { healthText } from '../../cli/commands/health.ts'
 import { type Findings, problemsOf, progressOf, type SeenCoordinator } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'

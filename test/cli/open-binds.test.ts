@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { refuseOpenBind } from '../../cli/open-binds.ts'
+import { refuseOpenBind } from '../../cli/options/open-binds.ts'
 
 const open = { insecure: false }
 const tried = (args: Parameters<typeof refuseOpenBind>[0], host: string) =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { checkPlacement, parsePlacement } from '../../cli/placement.ts'
+import { checkPlacement, parsePlacement } from '../../cli/options/placement.ts'
 import { asChainId } from '../../protocol/ids.ts'
 
 test('a placement must add up to the members of every chain', () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import yargs, { type CommandModule } from 'yargs'
-import { usageErrorOf } from '../../cli/arguments.ts'
+import { usageErrorOf } from '../../cli/options/parse-values.ts'
 import { catenary, eachOf } from './run-catenary.ts'
 
 const DIRECTORY = mkdtempSync(join(tmpdir(), 'catenary-usage-'))

@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { UsageError } from '../../cli/arguments.ts'
 import {
   addUser,
   changeUser,
@@ -9,7 +8,8 @@ import {
   toUserName,
   withGrants,
   withoutGrants,
-} from '../../cli/users.ts'
+} from '../../cli/cluster/users.ts'
+import { UsageError } from '../../cli/options/parse-values.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { textOfGrant } from '../../protocol/access.ts'
 import { newRecord } from '../../runtime/security/passwords.ts'

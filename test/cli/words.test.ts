@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { toConsistency, toDuration, toWhole, UsageError } from '../../cli/arguments.ts'
-import { quoted, showLine, showText } from '../../cli/bytes.ts'
+import { toPath } from '../../cli/coordinators/znodes.ts'
+import { shield, unshield } from '../../cli/options/dash-arguments.ts'
+import { toConsistency, toDuration, toWhole, UsageError } from '../../cli/options/parse-values.ts'
+import { quoted, showLine, showText } from '../../cli/output/bytes-as-text.ts'
 import { jsonBytes } from '../../cli/records/json-records.ts'
-import { shield, unshield } from '../../cli/shield.ts'
-import { toPath } from '../../cli/znodes.ts'
 
 describe('what people write', () => {
   test('durations need a unit', () => {

@@ -1,10 +1,10 @@
 import { statSync } from 'node:fs'
 import { type BackupSummary, keysIn, readBackup } from '../../backup/backup-file.ts'
 import { command } from '../../command.ts'
-import { required } from '../../option-kinds.ts'
-import { say, sayJson, table } from '../../output.ts'
+import { required } from '../../options/option-kinds.ts'
+import { say, sayJson, table } from '../../output/print.ts'
 import { Progress } from '../../records/progress.ts'
-import { jsonOption } from '../../store.ts'
+import { jsonOption } from '../../target/connect-store.ts'
 
 export const verifyBackupCommand = command({
   command: 'verify <file>',

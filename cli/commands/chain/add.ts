@@ -1,16 +1,16 @@
-import { membersText } from '../../cluster-status.ts'
+import { membersText } from '../../cluster/cluster-status.ts'
 import {
   type ClusterTree,
   chainsWith,
   incompleteChains,
   knownServers,
   readClusterTree,
-} from '../../cluster-tree.ts'
+} from '../../cluster/cluster-tree.ts'
+import { waitFor } from '../../cluster/wait-for.ts'
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { flagOn, several } from '../../option-kinds.ts'
-import { say } from '../../output.ts'
-import { waitFor } from '../../wait-for.ts'
+import { flagOn, several } from '../../options/option-kinds.ts'
+import { say } from '../../output/print.ts'
+import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 import { removeMarker } from './drain.ts'
 
 export const addCommand = command({

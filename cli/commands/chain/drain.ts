@@ -7,15 +7,15 @@ import {
   chainsWith,
   knownServers,
   readClusterTree,
-} from '../../cluster-tree.ts'
+} from '../../cluster/cluster-tree.ts'
+import { writeOrder } from '../../cluster/manager-orders.ts'
+import { waitFor } from '../../cluster/wait-for.ts'
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { flag, flagOn, required } from '../../option-kinds.ts'
-import { say } from '../../output.ts'
-import { refuseOptions } from '../../unused-options.ts'
-import { waitFor } from '../../wait-for.ts'
-import { writeOrder } from '../../write-order.ts'
-import { unlessAbsent } from '../../znodes.ts'
+import { unlessAbsent } from '../../coordinators/znodes.ts'
+import { flag, flagOn, required } from '../../options/option-kinds.ts'
+import { refuseOptions } from '../../options/unused-options.ts'
+import { say } from '../../output/print.ts'
+import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const drainCommand = command({
   command: 'drain <server>',

@@ -2,12 +2,12 @@ import type { ChainZnode } from '../../../coordinator/manager-process/chain-znod
 import { addressText } from '../../../protocol/address.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { membersWanted } from '../../../protocol/cluster.ts'
-import { membersText, noteLines } from '../../cluster-status.ts'
-import { type ClusterTree, chainsWith, readClusterTree } from '../../cluster-tree.ts'
+import { membersText, noteLines } from '../../cluster/cluster-status.ts'
+import { type ClusterTree, chainsWith, readClusterTree } from '../../cluster/cluster-tree.ts'
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { say, sayJson, table } from '../../output.ts'
-import { jsonOption } from '../../store.ts'
+import { say, sayJson, table } from '../../output/print.ts'
+import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
+import { jsonOption } from '../../target/connect-store.ts'
 
 export const listCommand = command({
   command: 'list',

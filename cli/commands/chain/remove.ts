@@ -2,13 +2,13 @@ import { changeCluster } from '../../../coordinator/manager-process/cluster-znod
 import { isWanted } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { rangesText } from '../../../protocol/slots.ts'
-import { chainNamed, readClusterTree } from '../../cluster-tree.ts'
+import { chainNamed, readClusterTree } from '../../cluster/cluster-tree.ts'
+import { chainsUnderWay, checkSlotsMayMove } from '../../cluster/scale-chains.ts'
+import { waitFor } from '../../cluster/wait-for.ts'
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { flag, required } from '../../option-kinds.ts'
-import { say } from '../../output.ts'
-import { chainsUnderWay, checkSlotsMayMove } from '../../scale-chains.ts'
-import { waitFor } from '../../wait-for.ts'
+import { flag, required } from '../../options/option-kinds.ts'
+import { say } from '../../output/print.ts'
+import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const removeCommand = command({
   command: 'remove <chain>',

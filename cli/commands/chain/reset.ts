@@ -7,15 +7,15 @@ import { type ChainZnode, readChain } from '../../../coordinator/manager-process
 import { memberOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { resetPath } from '../../../runtime/cluster-znodes.ts'
-import { UsageError } from '../../arguments.ts'
-import { membersText } from '../../cluster-status.ts'
-import { type ClusterTree, chainNamed, knownServers, readClusterTree } from '../../cluster-tree.ts'
+import { membersText } from '../../cluster/cluster-status.ts'
+import { type ClusterTree, chainNamed, knownServers, readClusterTree } from '../../cluster/cluster-tree.ts'
+import { writeOrder } from '../../cluster/manager-orders.ts'
+import { managerView } from '../../cluster/manager-view.ts'
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { managerView } from '../../manager-view.ts'
-import { flag, required } from '../../option-kinds.ts'
-import { interrupted, note, say, table } from '../../output.ts'
-import { writeOrder } from '../../write-order.ts'
+import { flag, required } from '../../options/option-kinds.ts'
+import { UsageError } from '../../options/parse-values.ts'
+import { interrupted, note, say, table } from '../../output/print.ts'
+import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const resetCommand = command({
   command: 'reset <chain>',

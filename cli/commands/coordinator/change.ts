@@ -2,10 +2,16 @@
 import type { Reconfiguration } from '../../../client/coordinator/api.ts'
 import { configOf } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { command } from '../../command.ts'
-import { type EnsembleArguments, withEnsemble } from '../../ensemble.ts'
-import { configJson, configText, joiningText, memberOptions, numberOf } from '../../ensemble-members.ts'
-import { flag, required } from '../../option-kinds.ts'
-import { say, sayJson } from '../../output.ts'
+import {
+  configJson,
+  configText,
+  joiningText,
+  memberOptions,
+  numberOf,
+} from '../../coordinators/ensemble-members.ts'
+import { flag, required } from '../../options/option-kinds.ts'
+import { say, sayJson } from '../../output/print.ts'
+import { type EnsembleArguments, withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const addCoordinatorCommand = command({
   command: 'add <member>',

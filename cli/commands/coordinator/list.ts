@@ -2,16 +2,16 @@ import { parseServers } from '../../../client/coordinator/addresses.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { addressText } from '../../../protocol/address.ts'
 import { command } from '../../command.ts'
-import { coordinatorsOf, withSession } from '../../ensemble.ts'
 import {
   clientAddressesOf,
   configJson,
   configText,
   memberOptions,
   readConfig,
-} from '../../ensemble-members.ts'
-import { lookAtMembers, type SeenMember } from '../../look-at-members.ts'
-import { fail, say, sayJson, table } from '../../output.ts'
+} from '../../coordinators/ensemble-members.ts'
+import { lookAtMembers, type SeenMember } from '../../coordinators/member-states.ts'
+import { fail, say, sayJson, table } from '../../output/print.ts'
+import { coordinatorsOf, withSession } from '../../target/connect-coordinators.ts'
 import { type Located, locate } from '../../target/locate.ts'
 import { targetOf } from '../../target/target.ts'
 

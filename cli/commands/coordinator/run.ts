@@ -5,10 +5,11 @@ import type { ListenerSettings } from '../../../coordinator/process/options.ts'
 import { DEFAULT_WORDS, FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { PACKET_BYTES_MOST } from '../../../protocol/zookeeper/frames.ts'
 import { command } from '../../command.ts'
-import { parseMembers } from '../../ensemble-members.ts'
-import { wholeWithin } from '../../numbers.ts'
-import { insecureOption, refuseOpenBind } from '../../open-binds.ts'
-import { flagOn, number, numberOr, required, text, textOr } from '../../option-kinds.ts'
+import { parseMembers } from '../../coordinators/ensemble-members.ts'
+import { wholeWithin } from '../../options/number-ranges.ts'
+import { insecureOption, refuseOpenBind } from '../../options/open-binds.ts'
+import { flagOn, number, numberOr, required, text, textOr } from '../../options/option-kinds.ts'
+import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../../options/secret-option.ts'
 import {
   clusterOption,
   clusterShapeOf,
@@ -16,11 +17,10 @@ import {
   logOption,
   splitList,
   transportOption,
-} from '../../options.ts'
-import { runUntilSignal } from '../../run.ts'
-import { formerSecretOf, formerSecretOption, secretOf, secretOption } from '../../secret-option.ts'
-import { serverTlsOptions, tlsFilesOf } from '../../tls-options.ts'
-import { refuseOptions } from '../../unused-options.ts'
+} from '../../options/shared-options.ts'
+import { serverTlsOptions, tlsFilesOf } from '../../options/tls-options.ts'
+import { refuseOptions } from '../../options/unused-options.ts'
+import { runUntilSignal } from '../../run-until-signal.ts'
 
 const options = {
   id: required('Name of this member; ends in its number, for example coordinator-1'),

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
-import { toDuration } from '../../arguments.ts'
 import { command } from '../../command.ts'
+import { toDuration } from '../../options/parse-values.ts'
 import { portOption, servePage } from './serve.ts'
 import { filePositional, turnOption, withStudentFile } from './student.ts'
 

@@ -1,9 +1,9 @@
 import { writeFile } from 'node:fs/promises'
 import type { Verdict } from '../../../sim/checker/verdict.ts'
-import { toDuration } from '../../arguments.ts'
 import { command } from '../../command.ts'
-import { flag, text } from '../../option-kinds.ts'
-import { note, say, sayJson } from '../../output.ts'
+import { flag, text } from '../../options/option-kinds.ts'
+import { toDuration } from '../../options/parse-values.ts'
+import { note, say, sayJson } from '../../output/print.ts'
 import { filePositional, turnOption, withStudentFile } from './student.ts'
 
 export const gradeCommand = command({

@@ -1,6 +1,6 @@
 import type { LabOptions } from '../../../learn/page/serve/open-lab.ts'
-import { numberOr } from '../../option-kinds.ts'
-import { interrupted, note, say } from '../../output.ts'
+import { numberOr } from '../../options/option-kinds.ts'
+import { interrupted, note, say } from '../../output/print.ts'
 
 export const portOption = {
   port: numberOr(8300, 'Port of the page on 127.0.0.1; 0 takes a free one'),

@@ -1,8 +1,8 @@
 /** The options and the handling of errors that `lab grade` and `lab board` share. */
 
 import { NotGradable } from '../../../learn/grade/contract.ts'
-import { required, textOr } from '../../option-kinds.ts'
-import { exitAfter, note, sayJson } from '../../output.ts'
+import { required, textOr } from '../../options/option-kinds.ts'
+import { exitAfter, note, sayJson } from '../../output/print.ts'
 
 export const filePositional = {
   file: required('The student’s file: .ts, .js, .py, .go, or any executable program'),

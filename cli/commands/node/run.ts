@@ -1,15 +1,15 @@
 import { accessSync, constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { DEFAULT_PORTS, type NodePorts, PORT_NAMES } from '../../../launcher/node/node-directory.ts'
-import { UsageError } from '../../arguments.ts'
 import { command } from '../../command.ts'
-import { wholeWithin } from '../../numbers.ts'
-import { number, required, text, textOr } from '../../option-kinds.ts'
-import { logOption } from '../../options.ts'
-import { say } from '../../output.ts'
-import { readableLog } from '../../readable-log.ts'
-import { runUntilSignal } from '../../run.ts'
-import { serverTlsOptions, tlsFilesOf } from '../../tls-options.ts'
+import { wholeWithin } from '../../options/number-ranges.ts'
+import { number, required, text, textOr } from '../../options/option-kinds.ts'
+import { UsageError } from '../../options/parse-values.ts'
+import { logOption } from '../../options/shared-options.ts'
+import { serverTlsOptions, tlsFilesOf } from '../../options/tls-options.ts'
+import { say } from '../../output/print.ts'
+import { readableLog } from '../../output/readable-log.ts'
+import { runUntilSignal } from '../../run-until-signal.ts'
 
 const port = (name: keyof NodePorts, describe: string) =>
   ({ ...number(describe), requiresArg: true, defaultDescription: String(DEFAULT_PORTS[name]) }) as const

@@ -1,8 +1,8 @@
 import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
-import { toDuration } from '../../arguments.ts'
 import { command } from '../../command.ts'
-import { required, textOr } from '../../option-kinds.ts'
-import { say } from '../../output.ts'
+import { required, textOr } from '../../options/option-kinds.ts'
+import { toDuration } from '../../options/parse-values.ts'
+import { say } from '../../output/print.ts'
 
 export const tokenCommand = command({
   command: 'token',

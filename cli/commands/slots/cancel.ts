@@ -1,11 +1,11 @@
 import { cancelSlotOrders } from '../../../coordinator/manager-process/chain-orders.ts'
 import { rangesText } from '../../../protocol/slots.ts'
-import { type ClusterTree, readClusterTree } from '../../cluster-tree.ts'
+import { type ClusterTree, readClusterTree } from '../../cluster/cluster-tree.ts'
+import { waitFor } from '../../cluster/wait-for.ts'
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { flag } from '../../option-kinds.ts'
-import { say } from '../../output.ts'
-import { waitFor } from '../../wait-for.ts'
+import { flag } from '../../options/option-kinds.ts'
+import { say } from '../../output/print.ts'
+import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const cancelCommand = command({
   command: 'cancel',

@@ -2,12 +2,8 @@
 
 import { EVERYBODY } from '../../../client/coordinator/new-znodes.ts'
 import { isInTree } from '../../../runtime/cluster-znodes.ts'
-import { aclText, permsText, toAcl } from '../../acl-text.ts'
-import { toDuration, UsageError } from '../../arguments.ts'
 import { command } from '../../command.ts'
-import { withEnsemble } from '../../ensemble.ts'
-import { flag, required, text } from '../../option-kinds.ts'
-import { interrupted, note, say, sayJson } from '../../output.ts'
+import { aclText, permsText, toAcl } from '../../coordinators/acl-text.ts'
 import {
   descendants,
   freshen,
@@ -18,7 +14,11 @@ import {
   toVersion,
   unlessAbsent,
   znodeOptions,
-} from '../../znodes.ts'
+} from '../../coordinators/znodes.ts'
+import { flag, required, text } from '../../options/option-kinds.ts'
+import { toDuration, UsageError } from '../../options/parse-values.ts'
+import { interrupted, note, say, sayJson } from '../../output/print.ts'
+import { withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const createZnodeCommand = command({
   command: 'create <path> [data]',

@@ -1,11 +1,11 @@
 import { command } from '../../command.ts'
-import { ensembleOptions, withEnsemble } from '../../ensemble.ts'
-import { ZnodeCopy } from '../../move/copy-znodes.ts'
-import { complainOf } from '../../move/left-out.ts'
-import { required, textOr } from '../../option-kinds.ts'
-import { note } from '../../output.ts'
+import { authOption, toPath } from '../../coordinators/znodes.ts'
+import { ZnodeCopy } from '../../migration/copy-znodes.ts'
+import { complainOf } from '../../migration/left-out.ts'
+import { required, textOr } from '../../options/option-kinds.ts'
+import { note } from '../../output/print.ts'
 import { Progress } from '../../records/progress.ts'
-import { authOption, toPath } from '../../znodes.ts'
+import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const copyZnodeCommand = command({
   command: 'copy <from> [path]',

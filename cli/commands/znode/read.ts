@@ -1,10 +1,6 @@
 /** Commands that show one znode, or its children. */
 
-import { showText } from '../../bytes.ts'
 import { command } from '../../command.ts'
-import { withEnsemble } from '../../ensemble.ts'
-import { flag, textOr } from '../../option-kinds.ts'
-import { fail, Lines, say, sayJson } from '../../output.ts'
 import {
   descendants,
   freshen,
@@ -15,7 +11,11 @@ import {
   toPath,
   znodeJson,
   znodeOptions,
-} from '../../znodes.ts'
+} from '../../coordinators/znodes.ts'
+import { flag, textOr } from '../../options/option-kinds.ts'
+import { showText } from '../../output/bytes-as-text.ts'
+import { fail, Lines, say, sayJson } from '../../output/print.ts'
+import { withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const lsZnodeCommand = command({
   command: 'ls [path]',

@@ -1,12 +1,19 @@
 import type { CoordinatorClient, Znode } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
-import { toWhole } from '../../arguments.ts'
-import { showLine } from '../../bytes.ts'
 import { command } from '../../command.ts'
-import { withEnsemble } from '../../ensemble.ts'
-import { text, textOr } from '../../option-kinds.ts'
-import { Lines } from '../../output.ts'
-import { childPath, freshen, localOption, toPath, znodeJson, znodeOptions } from '../../znodes.ts'
+import {
+  childPath,
+  freshen,
+  localOption,
+  toPath,
+  znodeJson,
+  znodeOptions,
+} from '../../coordinators/znodes.ts'
+import { text, textOr } from '../../options/option-kinds.ts'
+import { toWhole } from '../../options/parse-values.ts'
+import { showLine } from '../../output/bytes-as-text.ts'
+import { Lines } from '../../output/print.ts'
+import { withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const treeZnodeCommand = command({
   command: 'tree [path]',

@@ -1,11 +1,11 @@
 import type { CoordinatorClient, WatchEvent, Znode } from '../../../client/coordinator/client.ts'
-import { showLine } from '../../bytes.ts'
 import { command } from '../../command.ts'
-import { withEnsemble } from '../../ensemble.ts'
-import { flag } from '../../option-kinds.ts'
-import { interrupted, note, say, sayJson } from '../../output.ts'
+import { pathPositional, toPath, znodeOptions } from '../../coordinators/znodes.ts'
+import { flag } from '../../options/option-kinds.ts'
+import { showLine } from '../../output/bytes-as-text.ts'
+import { interrupted, note, say, sayJson } from '../../output/print.ts'
 import { jsonBytes } from '../../records/json-records.ts'
-import { pathPositional, toPath, znodeOptions } from '../../znodes.ts'
+import { withEnsemble } from '../../target/connect-coordinators.ts'
 
 export const watchZnodeCommand = command({
   command: 'watch <path>',

@@ -1,0 +1,299 @@
+/** Combines the statuses of all servers into one view of the cluster. */
+
+import type { ServerStatus } from '../../client/index.ts'
+import type { ChainNote } from '../../coordinator/manager/view.ts'
+import type { Joiner } from '../../protocol/chain-config.ts'
+import { membersWanted, newestOptions } from '../../protocol/cluster.ts'
+import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
+import { sizeText } from '../../runtime/number-text.ts'
+import { unreadyReason } from '../../server/status/readiness.ts'
+import { table } from '../output/print.ts'
+
+interface ReplicaRow {
+  readonly server: string
+  readonly replica: HostedReplicaStatus
+}
+
+/** One chain as its members report it, in the newest epoch that any of them knows. */
+export interface ChainPicture {
+  readonly chain: string
+  readonly epoch: number
+  readonly members: ReplicaStatus['members']
+  readonly joining: Joiner | null
+  /** Number of members that the chain should have, or null if the servers do not report it. */
+  readonly wanted: number | null
+  /** Members in chain order, then the joiner, then other servers that have a replica. */
+  readonly rows: readonly ReplicaRow[]
+  /** The seq of the newest log entry that any replica of the chain holds. */
+  readonly last: number
+}
+
+/** The statuses of the servers that have answered. */
+export const statusesOf = (servers: readonly ServerStatus[]): DataServerStatus[] =>
+  servers.flatMap(({ status }) => status ?? [])
+
+export function chainsOf(servers: readonly ServerStatus[]): ChainPicture[] {
+  const statuses = statusesOf(servers)
+  const rows = statuses.flatMap(({ server, replicas }) => replicas.map((replica) => ({ server, replica })))
+  const names = [...new Set(rows.map(({ replica }) => replica.chain))].sort(byNumber)
+  const options = newestOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
+  return names.map((chain) => {
+    const wanted = options === null ? null : membersWanted(options, chain)
+    const own = rows.filter(({ replica }) => replica.chain === chain)
+    return { ...pictureOf(chain, own), wanted }
+  })
+}
+
+function pictureOf(chain: string, rows: readonly ReplicaRow[]): Omit<ChainPicture, 'wanted'> {
+  const newest = rows.reduce<ReplicaStatus | null>(
+    (best, { replica }) => (best === null || replica.epoch > best.epoch ? replica : best),
+    null,
+  )
+  const members = newest?.members ?? []
+  const joining = newest?.joining ?? null
+  const order = [
+    ...members.map(({ server }) => server),
+    ...(joining === null ? [] : [joining.server]),
+  ] as string[]
+  const positionOf = ({ server }: ReplicaRow) =>
+    order.includes(server) ? order.indexOf(server) : order.length
+  return {
+    chain,
+    epoch: newest?.epoch ?? 0,
+    members,
+    joining,
+    rows: [...rows].sort((a, b) => positionOf(a) - positionOf(b) || (a.server < b.server ? -1 : 1)),
+    last: Math.max(
+      0,
+      ...rows.filter(({ server }) => order.includes(server)).map(({ replica }) => replica.last ?? 0),
+    ),
+  }
+}
+
+/** Number of entries that a replica lacks; 0 if its protocol has no ordered log. */
+export const lagOf = ({ last }: ChainPicture, replica: ReplicaStatus): number =>
+  Math.max(0, last - (replica.last ?? last))
+
+/**
+ * Returns the chain manager's notes, which explain what each chain is waiting for. Servers report copies of
+ * the notes, and the newest copy is used.
+ */
+export function notesOf(servers: readonly ServerStatus[]): readonly ChainNote[] {
+  const heard = statusesOf(servers).flatMap(({ managerNotes }) => managerNotes ?? [])
+  return heard.sort((a, b) => b.zxid - a.zxid)[0]?.notes ?? []
+}
+
+/**
+ * Formats the chain manager's notes for the terminal, one line each. The text of a note already names its
+ * chain. Problems are marked with `!`.
+ */
+export const noteLines = (notes: readonly ChainNote[]): string[] =>
+  notes.map(({ reason, isProgress }) => (isProgress ? reason : `! ${reason}`))
+
+/** Sorts c2 before c10. */
+export const byNumber = (a: string, b: string): number =>
+  Number(/\d+$/.exec(a)?.[0] ?? 0) - Number(/\d+$/.exec(b)?.[0] ?? 0) || (a < b ? -1 : a > b ? 1 : 0)
+
+interface Marked {
+  readonly server: string
+  readonly serving: boolean
+  readonly leaving: boolean
+}
+
+/** Formats a chain's members: `n1 -> n2 (not serving) -> n3 (leaving)  <- n4 joining`. */
+export function membersText(members: readonly Marked[], joining: { readonly server: string } | null): string {
+  const names = members.map(({ server, serving, leaving }) => {
+    const marks = [...(serving ? [] : ['not serving']), ...(leaving ? ['leaving'] : [])]
+    return marks.length === 0 ? server : `${server} (${marks.join(', ')})`
+  })
+  const chain = names.length === 0 ? '(no members)' : names.join(' -> ')
+  return joining === null ? chain : `${chain}  <- ${joining.server} joining`
+}
+
+export const chainLine = ({ chain, epoch, members, joining, wanted }: ChainPicture): string =>
+  epoch === 0
+    ? `${chain}: these servers do not know its members yet`
+    : `${chain}, epoch ${epoch}: ${membersText(members, joining)}${progressText(members, wanted)}`
+
+/** Describes how the number of members differs from the wanted number. Empty if they are equal. */
+function progressText(members: readonly Marked[], wanted: number | null): string {
+  const serving = members.filter((member) => member.serving && !member.leaving).length
+  return wanted === null || serving === wanted ? '' : `; ${serving} of ${wanted} members serve`
+}
+
+const HEAD = [
+  'chain',
+  'server',
+  'role',
+  'epoch',
+  'commit',
+  'dirty',
+  'lag',
+  'keys',
+  'file',
+  'free',
+  'lease',
+  'remarks',
+]
+
+export function replicaTable(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string {
+  const rows = chains.flatMap((picture) => [
+    ...picture.rows.map((row) => replicaRow(picture, row, servers)),
+    ...silentMembers(picture).map((server) => silentRow(picture.chain, server, servers)),
+  ])
+  const shown = new Set(rows.map((row) => row[1]))
+  const others = servers.filter(({ server }) => !shown.has(server))
+  const idle = others.map(({ server, error }) =>
+    blankRow('', server, error === null ? 'in no chain' : 'does not answer'),
+  )
+  return table(HEAD, [...rows, ...idle])
+}
+
+type Row = readonly (string | number)[]
+
+/** A table row with only the chain, the server and a remark. */
+const blankRow = (chain: string, server: string, remark: string): Row => [
+  chain,
+  server,
+  ...HEAD.slice(2, -1).map(() => ''),
+  remark,
+]
+
+/**
+ * Returns the servers that the chain's configuration lists, but that have reported no status for this chain.
+ */
+const silentMembers = ({ members, rows }: ChainPicture): string[] =>
+  members.map(({ server }) => server as string).filter((server) => !rows.some((row) => row.server === server))
+
+function silentRow(chain: string, server: string, servers: readonly ServerStatus[]): Row {
+  const asked = servers.find((other) => other.server === server)
+  if (asked === undefined) return blankRow(chain, server, 'its address is unknown')
+  return blankRow(chain, server, asked.error === null ? 'has no replica of it yet' : 'does not answer')
+}
+
+function replicaRow(
+  picture: ChainPicture,
+  { server, replica }: ReplicaRow,
+  servers: readonly ServerStatus[],
+): Row {
+  const { role, epoch, commit = '', dirty = '', keys, file, leaseMs = 0 } = replica
+  const lag = lagOf(picture, replica)
+  const storage = servers.find((other) => other.server === server)?.status?.storage
+  const remarks = remarksOf(picture, server, replica)
+  if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
+  const { chain } = picture
+  const space = file === undefined ? ['', ''] : [sizeText(file.bytes), percentText(file.freeShare)]
+  return [
+    chain,
+    server,
+    role,
+    epoch,
+    commit,
+    dirty,
+    lag,
+    keys,
+    ...space,
+    leaseText(leaseMs),
+    remarks.join(', '),
+  ]
+}
+
+function remarksOf(picture: ChainPicture, server: string, replica: HostedReplicaStatus): string[] {
+  const compactedShare = replica.file?.compactedShare ?? null
+  const member = picture.members.find((other) => other.server === server)
+  const isJoining = picture.joining?.server === server
+  return [
+    ...(member === undefined && !isJoining ? ['not a member'] : []),
+    ...(isJoining ? ['joining'] : []),
+    ...(member !== undefined && !replica.serving ? ['not serving'] : []),
+    ...(member?.leaving || replica.leaving ? ['leaving'] : []),
+    ...(replica.epoch < picture.epoch ? ['has not heard of the newest epoch'] : []),
+    ...(replica.receivingSnapshot ? ['receives a snapshot'] : []),
+    ...(compactedShare === null ? [] : [`compacting: ${percentText(compactedShare)}`]),
+    ...(replica.suspects ? [`suspects ${replica.suspects}`] : []),
+  ]
+}
+
+const percentText = (share: number) => `${Math.floor(100 * share)} %`
+
+const leaseText = (ms: number) => (ms > 0 ? `${(ms / 1000).toFixed(1)} s` : 'none')
+
+export const MIB = 1024 * 1024
+
+/** Lists the cluster's problems that an operator has to solve. */
+export function alarmsOf(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): string[] {
+  const running = statusesOf(servers)
+  const alarms = withoutCoordinators(chains, running)
+  for (const status of running) {
+    const { server, isFull, disk } = status
+    const unready = unreadyReason({ ...status, cluster: null })
+    if (unready !== null) alarms.push(`${server} is not ready: ${unready}`)
+    if (isFull)
+      alarms.push(
+        `${server}: its disk has ${Math.round((disk?.freeBytes ?? 0) / MIB)} MiB free. It takes no further chain; make room before writes fail`,
+      )
+    for (const { chain, file } of status.replicas)
+      if (file?.compactionProblem && file.freeShare > 0.5)
+        alarms.push(
+          `${server}: its store of ${chain} is mostly free, and was not compacted: ${file.compactionProblem}`,
+        )
+  }
+  const versions = new Set(running.map(({ version }) => version))
+  if (versions.size > 1)
+    alarms.push(
+      `several versions run: ${running.map(({ server, version }) => `${server} ${version}`).join(', ')}`,
+    )
+  return alarms
+}
+
+/**
+ * Warns if the coordinators are unreachable. Without them, a dead member is not removed from its chain, so
+ * writes to that chain are blocked.
+ */
+function withoutCoordinators(
+  chains: readonly ChainPicture[],
+  running: readonly DataServerStatus[],
+): string[] {
+  if (running.length === 0 || running.some(({ hearsCoordinators }) => hearsCoordinators)) return []
+  const stuck = chains.flatMap((picture) => {
+    const silent = silentMembers(picture)
+    if (silent.length === 0) return []
+    return [`${picture.chain} takes no writes until ${silent.join(' and ')}, or the coordinators, are back`]
+  })
+  return [
+    'no server hears a majority of the coordinators: no member can be replaced, and servers that were restarted serve nothing. `catenary coordinator list` tells who answers',
+    ...stuck,
+    ...chains
+      .filter(({ rows }) => rows.some(({ replica }) => replica.hasGivenSlotsUp))
+      .map(
+        ({ chain }) =>
+          `${chain} has given slots up in a move: they are not served until the coordinators are back`,
+      ),
+  ]
+}
+
+/** Formats the line for a server that did not answer, with the reason. */
+export const serverLine = ({ server, error }: ServerStatus): string =>
+  `${server} does not answer: ${error?.message ?? 'unknown'}`
+
+export function statusJson(chains: readonly ChainPicture[], servers: readonly ServerStatus[]): object {
+  return {
+    chains: chains.map((picture) => {
+      const { chain, epoch, wanted, members, joining, rows } = picture
+      const replicas = rows.map(({ server, replica }) => ({
+        server,
+        lag: lagOf(picture, replica),
+        ...replica,
+      }))
+      return { chain, epoch, wanted, members, joining, replicas }
+    }),
+    notes: notesOf(servers),
+    alarms: alarmsOf(chains, servers),
+    servers: servers.map(({ server, status, error }) => ({
+      server,
+      answers: error === null,
+      error: error?.message ?? null,
+      status,
+    })),
+  }
+}

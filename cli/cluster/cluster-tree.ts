@@ -1,0 +1,132 @@
+/** Reads everything that the coordinators know about the cluster. */
+
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import type { ChainNote, Orders, SlotOrder } from '../../coordinator/manager/view.ts'
+import { type ChainZnode, readChain } from '../../coordinator/manager-process/chain-znode.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { type ClusterOptions, membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import type { Probation } from '../../protocol/probation.ts'
+import {
+  clusterOptionsFromJson,
+  notesFromJson,
+  ordersFromData,
+  PATHS,
+  probationsFromJson,
+  registrationFromJson,
+  serverPath,
+  slotOrderFromJson,
+  slotOrderPath,
+} from '../../runtime/cluster-znodes.ts'
+import { unlessAbsent } from '../coordinators/znodes.ts'
+import { byNumber, membersText } from './cluster-status.ts'
+
+export interface ClusterTree {
+  readonly options: ClusterOptions
+  readonly chains: readonly ChainZnode[]
+  /** Names of chains that have been removed. They are not among `chains`. */
+  readonly removed: readonly string[]
+  readonly slotOrders: readonly SlotOrder[]
+  /** Registered servers by id. */
+  readonly servers: ReadonlyMap<string, ServerRegistration>
+  /** The servers that an operator has marked for draining, which removes them from their chains. */
+  readonly drains: readonly string[]
+  readonly orders: Orders
+  /** The chain manager's explanations of what each chain is waiting for. */
+  readonly notes: readonly ChainNote[]
+  /** The last demotion of each server from each chain. */
+  readonly probations: readonly Probation[]
+}
+
+/** @throws if the coordinators have no cluster. */
+export async function readClusterTree(client: CoordinatorClient): Promise<ClusterTree> {
+  await client.sync(PATHS.chains)
+  const options = clusterOptionsFromJson((await textAt(client, PATHS.cluster)) ?? '')
+  if (options === null) {
+    throw new Error(
+      `${PATHS.cluster} holds no cluster: has a manager run with these coordinators? --coordinator names others`,
+    )
+  }
+  // Read the pending requests to move slots (orders) before reading the chains. The chain manager deletes a
+  // request only after it has carried it out. So if a request is already gone, the chains that we read next
+  // show its result.
+  const slotOrders = await readSlotOrders(client)
+  const names = (await childrenOf(client, PATHS.chains)).sort(byNumber)
+  const chains = (await Promise.all(names.map((chain) => readChain(client, chain)))).filter(
+    (chain) => chain !== null,
+  )
+  const servers = new Map<string, ServerRegistration>()
+  for (const id of (await childrenOf(client, PATHS.servers)).sort(byNumber)) {
+    const registration = registrationFromJson((await textAt(client, serverPath(id))) ?? '')
+    if (registration !== null) servers.set(id, registration)
+  }
+  const drains = (await childrenOf(client, PATHS.drain)).sort(byNumber)
+  const orders = new Map<string, string>()
+  for (const name of await childrenOf(client, PATHS.orders)) {
+    const order = await textAt(client, `${PATHS.orders}/${name}`)
+    if (order !== null) orders.set(name, order)
+  }
+  const notes = await textAt(client, PATHS.notes)
+  return {
+    options,
+    chains: chains.filter(({ config }) => !config?.removed),
+    removed: chains.filter(({ config }) => config?.removed).map(({ chain }) => chain),
+    slotOrders,
+    servers,
+    drains,
+    orders: ordersFromData(orders),
+    notes: notes === null ? [] : notesFromJson(notes),
+    probations: probationsFromJson((await textAt(client, PATHS.probations)) ?? ''),
+  }
+}
+
+async function readSlotOrders(client: CoordinatorClient): Promise<SlotOrder[]> {
+  const names = (await childrenOf(client, PATHS.slotOrders)).sort()
+  const texts = await Promise.all(names.map((name) => textAt(client, slotOrderPath(name))))
+  return names.flatMap((name, i) => slotOrderFromJson(name, texts[i] ?? '') ?? [])
+}
+
+async function textAt(client: CoordinatorClient, path: string): Promise<string | null> {
+  const znode = await unlessAbsent(client.getData(path))
+  return znode === null ? null : new TextDecoder().decode(znode.data)
+}
+
+const childrenOf = async (client: CoordinatorClient, path: string): Promise<string[]> => [
+  ...((await unlessAbsent(client.getChildren(path))) ?? []),
+]
+
+/** Chains that a server belongs to or is joining. */
+export const chainsWith = ({ chains }: ClusterTree, server: string): ChainConfig[] =>
+  chains.flatMap(({ config }) =>
+    config !== null &&
+    (config.members.some((member) => member.server === server) || config.joining?.server === server)
+      ? [config]
+      : [],
+  )
+
+/** Chains with too few serving members. */
+export const incompleteChains = ({ chains, options }: ClusterTree): string[] =>
+  chains
+    .filter(({ chain, config }) => {
+      const serving = config?.members.filter((member) => member.serving && !member.leaving) ?? []
+      return serving.length < membersWanted(options, asChainId(chain))
+    })
+    .map(({ chain }) => chain)
+
+/** @throws if there is no such chain. */
+export function chainNamed({ chains }: ClusterTree, name: string): ChainZnode {
+  const found = chains.find(({ chain }) => chain === name)
+  if (found !== undefined) return found
+  throw new Error(`there is no chain ${name}; there are ${chains.map(({ chain }) => chain).join(', ')}`)
+}
+
+/**
+ * Returns a text that lists a chain's members, and says what the chain manager is waiting for in this chain.
+ */
+export const chainStory = ({ notes }: ClusterTree, { chain, members, joining }: ChainConfig): string => {
+  const why = notes.filter((note) => note.chain === chain).map(({ reason }) => `; ${reason}`)
+  return `${chain}: ${membersText(members, joining)}${why.join('')}`
+}
+
+export const knownServers = (tree: ClusterTree): string =>
+  tree.servers.size === 0 ? 'none is' : `registered are ${[...tree.servers.keys()].join(', ')}`

@@ -1,0 +1,31 @@
+import type { ChainView, ManagerView } from '../../coordinator/manager/view.ts'
+import { asChainId, asMillis, asServerId } from '../../protocol/ids.ts'
+import type { ClusterTree } from './cluster-tree.ts'
+
+/**
+ * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it
+ * will do. The view lacks short-lived data, such as the replicas' reports.
+ */
+export const managerView = ({
+  options,
+  servers,
+  chains,
+  drains,
+  orders,
+  probations,
+}: ClusterTree): ManagerView => ({
+  nowMs: asMillis(0),
+  electedAtMs: asMillis(0),
+  options,
+  orders,
+  probations,
+  fences: new Map(),
+  servers: new Map([...servers].map(([id, server]) => [asServerId(id), server])),
+  chains: new Map(
+    chains.map(({ chain, config, dataVersion }): [ReturnType<typeof asChainId>, ChainView] => [
+      asChainId(chain),
+      { config, dataVersion, reports: [], reset: null },
+    ]),
+  ),
+  drains: new Map(drains.map((server) => [asServerId(server), 'once-replaced'])),
+})

@@ -1,0 +1,107 @@
+/**
+ * Changes the number of chains: checks that slots can move, asks the chain manager for the change, and
+ * reports the progress.
+ */
+
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { whySlotsStay } from '../../coordinator/manager/slot-moves.ts'
+import { orderChains } from '../../coordinator/manager-process/chain-orders.ts'
+import { OPEN_ACL } from '../../coordinator/znodes/acl.ts'
+import { isWanted } from '../../protocol/cluster.ts'
+import { asChainId, type ChainId } from '../../protocol/ids.ts'
+import { rangesText, rangesWithout, SLOT_COUNT } from '../../protocol/slots.ts'
+import { PACKET_BYTES_MAX } from '../../protocol/zookeeper/frames.ts'
+import { encodeRequest } from '../../protocol/zookeeper/packets.ts'
+import type { Acl } from '../../protocol/zookeeper/records.ts'
+import { slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
+import { type ClusterTree, readClusterTree } from './cluster-tree.ts'
+import { managerView } from './manager-view.ts'
+
+/**
+ * Asks the chain manager to change the number of chains to `count`.
+ *
+ * @param acl - the access list that this session gives to new znodes.
+ * @returns the names of the chains.
+ * @throws if the cluster cannot have that many chains, or cannot add them all at once. The message names the
+ * limit.
+ */
+export async function orderChainCount(
+  client: CoordinatorClient,
+  count: number,
+  acl: readonly Acl[] = OPEN_ACL,
+): Promise<ChainId[]> {
+  const tree = await readClusterTree(client)
+  checkSlotsMayMove(tree)
+  const countMax = SLOT_COUNT - tree.removed.length
+  if (count > countMax)
+    throw new Error(
+      `a cluster has ${SLOT_COUNT} names for chains, and those of removed chains are not used again, so this one can have at most ${countMax} chains: nothing was changed`,
+    )
+  try {
+    return await orderChains(client, count)
+  } catch (error) {
+    // Check the size of our request here. The coordinators do not report their size limit, and just close the
+    // connection if a request exceeds it.
+    const [added, addedMax] = [count - tree.chains.length, addedAtOnceMax(tree, acl)]
+    if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
+    throw new Error(
+      `the order for ${added} new chains is too long for the coordinators, which take requests of at most ${PACKET_BYTES_MAX} bytes by default (--jute-max-buffer): add at most ${addedMax} chains at a time`,
+      { cause: error },
+    )
+  }
+}
+
+/**
+ * Returns how many chains can be added at once. The new options and one znode per new chain must fit into one
+ * request to the coordinators.
+ */
+function addedAtOnceMax({ options }: ClusterTree, acl: readonly Acl[]): number {
+  const longest = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const
+  const order = { path: slotOrderPath('order-'), data: Buffer.from(slotOrderToJson(longest)), acl, flags: 0 }
+  const orderBytes = encodeRequest(0, { type: 'create', ...order }).length
+  return Math.floor((PACKET_BYTES_MAX - JSON.stringify(options).length) / orderBytes)
+}
+
+/** @throws if slots cannot be redistributed now. The message says why. */
+export function checkSlotsMayMove(tree: ClusterTree): void {
+  const obstacle = whySlotsStay(managerView(tree)) ?? workUnderWay(tree)
+  if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
+}
+
+function workUnderWay({ options, chains, removed, slotOrders }: ClusterTree): string | null {
+  if (slotOrders.length > 0) return 'slots are moving (catenary slots list): wait until they have arrived'
+  if (chains.length + removed.length < options.chainCount || chains.some(({ config }) => config === null))
+    return 'not all chains have been created yet'
+  return null
+}
+
+/** Describes the chains that still wait for slots or for their removal, or returns null if there are none. */
+export function chainsUnderWay({ options, chains, slotOrders, notes }: ClusterTree): string | null {
+  const growing = [...new Set(slotOrders.map(({ to }) => to))]
+  const late =
+    growing.length > 0
+      ? growing
+      : chains.map(({ chain }) => asChainId(chain)).filter((chain) => !isWanted(options, chain))
+  if (late.length === 0) return null
+  const why = notes.filter(({ chain }) => late.includes(chain)).map(({ reason }) => `; ${reason}`)
+  return `${late.join(', ')} will ${growing.length > 0 ? 'get more slots' : 'be removed'}${why.join('')}`
+}
+
+/**
+ * Returns a function for `waitFor` that waits for the orders to move slots that it sees at its first call.
+ * That function throws if the orders have ended although slots have not arrived, as after `slots cancel`.
+ */
+export function ordersUnderWay(): (tree: ClusterTree) => string | null {
+  let orders: ClusterTree['slotOrders'] | null = null
+  return (tree) => {
+    orders ??= tree.slotOrders
+    const story = chainsUnderWay(tree)
+    if (story !== null) return story
+    for (const { to, slots } of orders) {
+      const left = rangesWithout(slots, tree.chains.find(({ chain }) => chain === to)?.config?.slots ?? [])
+      if (left.length > 0) throw new Error(`the order was cancelled: ${to} lacks slots ${rangesText(left)}`)
+    }
+    return null
+  }
+}

@@ -1,0 +1,167 @@
+/** Reads and writes users. They are stored in znodes that only the cluster and its admins can access. */
+
+import type { CoordinatorClient } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { type Grant, grantFromText, textOfGrant } from '../../protocol/access.ts'
+import { PATHS, userPath } from '../../runtime/cluster-znodes.ts'
+import {
+  GRANTS_MAX,
+  problemOfName,
+  type UserZnode,
+  userFromJson,
+  userToJson,
+} from '../../runtime/security/user-znode.ts'
+import { required, several } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { accessOf, type EnsembleArguments, withSession } from '../target/connect-coordinators.ts'
+import { locate } from '../target/locate.ts'
+import { targetOf } from '../target/target.ts'
+
+export const userPositional = {
+  user: required('Name of the user, such as ann'),
+} as const
+
+export const grantsPositional = {
+  grants: several('role:prefix, such as write:users/; an empty prefix means all keys'),
+} as const
+
+export const GRANTS_HELP = [
+  'Roles: read; write, which includes read; admin, which includes both. With admin: a user may also take backups, see and close the connections of others, and delete everything.',
+  'A grant applies to the keys that begin with its prefix.',
+].join(' ')
+
+/**
+ * Opens a coordinator session that may read the znodes of the users.
+ * @throws if we have neither the cluster's secret, the certificate of a cluster process, nor an admin's
+ * login.
+ */
+export async function withUsers<Result>(
+  args: EnsembleArguments,
+  work: (client: CoordinatorClient) => Promise<Result>,
+): Promise<Result> {
+  // In these commands, `user` and `password-file` describe the user who is changed, and not our own login.
+  const target = await locate(targetOf({ ...args, user: undefined, 'password-file': undefined }))
+  if (accessOf(target).acl !== undefined) return withSession(target, args, work)
+  if (target.silence !== null) throw new Error(target.silence)
+  if (target.user !== null)
+    throw new Error(`the user ${target.user.user} may not see or change users: that needs the grant admin:`)
+  throw new UsageError(
+    'users belong to a cluster with a secret: log in as an admin, or give --secret-file FILE, the file that its servers were started with (`catenary secret` makes one), or where they know each other by --tls-mutual, a member’s --tls-cert',
+  )
+}
+
+export function toUserName(text: string): string {
+  const problem = problemOfName(text)
+  if (problem === null) return text
+  throw new UsageError(`user ${JSON.stringify(text)}: ${problem}`)
+}
+
+export const toGrants = (texts: readonly string[]): Grant[] =>
+  texts.map((text) => {
+    const grant = grantFromText(text)
+    if (grant !== null) return grant
+    throw new UsageError(
+      `grant ${JSON.stringify(text)}: use read, write or admin, a colon, and a prefix of keys, such as write:users/ or read:`,
+    )
+  })
+
+const isSame = (one: Grant) => (other: Grant) => one.role === other.role && one.prefix === other.prefix
+
+/** Returns a user's permissions (grants) with `added` appended, without duplicates. */
+export const withGrants = (had: readonly Grant[], added: readonly Grant[]): Grant[] => [
+  ...had,
+  ...added.filter((grant, i) => !had.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),
+]
+
+/** Removes grants. @throws {UsageError} the user did not have one of them. */
+export function withoutGrants(had: readonly Grant[], removed: readonly Grant[]): Grant[] {
+  const unknown = removed.find((grant) => !had.some(isSame(grant)))
+  if (unknown !== undefined)
+    throw new UsageError(
+      `there is no grant ${textOfGrant(unknown)}: there ${had.length === 0 ? 'is none' : `are ${grantsText(had)}`}`,
+    )
+  return had.filter((grant) => !removed.some(isSame(grant)))
+}
+
+export const grantsText = (grants: readonly Grant[]): string =>
+  grants.length === 0 ? '(nothing)' : grants.map(textOfGrant).join(', ')
+
+/** A user in the list. `znode` is null if the znode's content is invalid. */
+interface ListedUser {
+  readonly name: string
+  readonly znode: UserZnode | null
+}
+
+export async function listUsers(client: CoordinatorClient): Promise<readonly ListedUser[]> {
+  await client.sync(PATHS.users)
+  const names = await client.getChildren(PATHS.users).catch((error: unknown) => {
+    if (isCoordinatorError(error, 'NO_NODE')) return []
+    throw error
+  })
+  return Promise.all(
+    [...names].sort().map(async (name) => {
+      const { data } = await client.getData(userPath(name))
+      return { name, znode: userFromJson(new TextDecoder().decode(data)) }
+    }),
+  )
+}
+
+export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
+  await client.ensurePath(PATHS.users)
+  try {
+    await client.create(userPath(name), jsonOf(znode))
+  } catch (error) {
+    if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+    throw new Error(
+      `user ${name} exists already: \`catenary user passwd\` changes the password, \`catenary user grant\` and \`revoke\` the grants`,
+      { cause: error },
+    )
+  }
+}
+
+/**
+ * Changes a user, and retries after a concurrent change.
+ * @throws if there is no such user.
+ */
+export async function changeUser(
+  client: CoordinatorClient,
+  name: string,
+  change: (znode: UserZnode) => UserZnode,
+): Promise<UserZnode> {
+  for (;;) {
+    await client.sync(PATHS.users)
+    const { data, stat } = await client.getData(userPath(name)).catch((error: unknown) => {
+      throw isCoordinatorError(error, 'NO_NODE') ? noSuchUser(name) : error
+    })
+    const znode = userFromJson(new TextDecoder().decode(data))
+    if (znode === null)
+      throw new Error(`${userPath(name)} holds no user: \`catenary user remove ${name}\`, and add it again`)
+    const next = change(znode)
+    try {
+      await client.setData(userPath(name), jsonOf(next), stat.version)
+      return next
+    } catch (error) {
+      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
+    }
+  }
+}
+
+export async function removeUser(client: CoordinatorClient, name: string): Promise<void> {
+  try {
+    await client.delete(userPath(name))
+  } catch (error) {
+    throw isCoordinatorError(error, 'NO_NODE') ? noSuchUser(name) : error
+  }
+}
+
+/** @throws {UsageError} servers would not accept this user. */
+function jsonOf(znode: UserZnode): string {
+  const json = userToJson(znode)
+  if (userFromJson(json) !== null) return json
+  throw new UsageError(
+    `a user has at most ${GRANTS_MAX} grants, each of a prefix that a key can begin with: grant shorter prefixes, and fewer of them`,
+  )
+}
+
+const noSuchUser = (name: string) =>
+  new Error(`there is no user ${name}: \`catenary user list\` shows who there is`)

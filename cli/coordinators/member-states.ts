@@ -1,0 +1,67 @@
+/**
+ * Asks each coordinator for its state with ZooKeeper's four-letter words `srvr` and `envi`, which need
+ * neither a majority nor a session.
+ */
+
+import { addressText } from '../../protocol/address.ts'
+import type { Address } from '../../protocol/transport.ts'
+import { dialSocket } from '../../transport/dial-socket.ts'
+import type { TlsSource } from '../../transport/tls-options.ts'
+
+const ANSWER_MS = 2000
+const ANSWER_BYTES_MAX = 4096
+
+export interface SeenMember {
+  /** `host:port` for clients. */
+  readonly client: string
+  readonly answers: boolean
+  /** Whether this coordinator knows a Raft leader, which means that a majority of the coordinators is up. */
+  readonly serves: boolean
+  readonly state: string
+}
+
+/** Asks all addresses. @returns their states in the same order, after at most two seconds. */
+export const lookAtMembers = (addresses: readonly Address[], tls: TlsSource | null): Promise<SeenMember[]> =>
+  Promise.all(addresses.map((address) => lookAt(address, tls)))
+
+async function lookAt(address: Address, tls: TlsSource | null): Promise<SeenMember> {
+  const client = addressText(address)
+  const said = await ask(address, tls, 'srvr')
+  if (said instanceof Error)
+    return { client, answers: false, serves: false, state: `does not answer: ${said.message}` }
+  const mode = /^Mode: (\w+)/m.exec(said)?.[1]
+  if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
+  const isWaiting = said.includes('not currently serving')
+  const state = isWaiting ? 'answers, but has no leader' : 'answers'
+  return { client, answers: true, serves: !isWaiting, state }
+}
+
+/** Returns what a coordinator reports about itself and its machine, by name. Empty if it reports nothing. */
+export async function environmentOf(
+  address: Address,
+  tls: TlsSource | null,
+): Promise<ReadonlyMap<string, string>> {
+  const said = await ask(address, tls, 'envi')
+  const pairs = said instanceof Error ? [] : said.matchAll(/^([\w.]+)=(.*)$/gm)
+  return new Map([...pairs].map(([, name = '', value = '']) => [name, value]))
+}
+
+function ask(address: Address, tls: TlsSource | null, word: 'srvr' | 'envi'): Promise<string | Error> {
+  return new Promise((resolve) => {
+    const socket = dialSocket(address, tls)
+    let said = ''
+    const end = (result: string | Error) => {
+      clearTimeout(timer)
+      socket.destroy()
+      resolve(result)
+    }
+    const timer = setTimeout(() => end(new Error(`nothing in ${ANSWER_MS / 1000} s`)), ANSWER_MS)
+    socket.on('error', end)
+    socket.on('close', () => end(said === '' ? new Error('it hung up') : said))
+    socket.on('data', (bytes) => {
+      said += bytes.toString('latin1')
+      if (said.length > ANSWER_BYTES_MAX) end(said)
+    })
+    socket.write(word)
+  })
+}

@@ -1,0 +1,131 @@
+/** Reads, walks and shows znodes, for all commands that work on them. */
+
+import type { MultiStep } from '../../client/coordinator/api.ts'
+import type { CoordinatorClient, Znode } from '../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
+import { flag, required } from '../options/option-kinds.ts'
+import { toWhole, UsageError } from '../options/parse-values.ts'
+import { jsonBytes } from '../records/json-records.ts'
+import { ensembleOptions } from '../target/connect-coordinators.ts'
+import { jsonOption } from '../target/connect-store.ts'
+
+export const authOption = {
+  auth: {
+    type: 'string',
+    array: true,
+    requiresArg: true,
+    describe: 'Login for access lists: scheme:credentials, such as digest:ann:secret',
+  },
+} as const
+
+export const znodeOptions = {
+  ...authOption,
+  ...jsonOption,
+  ...ensembleOptions,
+} as const
+
+export const pathPositional = {
+  path: required('Path of the znode, such as /catenary/chains/c0'),
+} as const
+
+export const localOption = {
+  local: flag('Show the state of one coordinator, which may be old, without synchronizing first'),
+} as const
+
+/**
+ * Waits until our coordinator has caught up with the Raft leader, so that the next read is not stale. Does
+ * nothing if `local` is set.
+ */
+export const freshen = async (client: CoordinatorClient, local: boolean, path: string): Promise<void> => {
+  if (!local) await client.sync(path)
+}
+
+/** Reads a path. `/a/b/` means `/a/b`. */
+export function toPath(text: string): string {
+  const path = text.replace(/\/+$/, '')
+  if (text.startsWith('/') && !path.includes('//')) return path === '' ? '/' : path
+  throw new UsageError(
+    `path ${JSON.stringify(text)}: begin with /, and name every part, as in /catenary/chains`,
+  )
+}
+
+export const childPath = (parent: string, name: string) => (parent === '/' ? `/${name}` : `${parent}/${name}`)
+
+const sessionOf = ({ ephemeralOwner }: Stat) =>
+  ephemeralOwner === 0n ? null : `0x${BigInt.asUintN(64, ephemeralOwner).toString(16)}`
+
+/** A znode's Stat as JSON. Its `dataVersion` is what other commands take as `--version`. */
+export const statJson = (stat: Stat) => ({
+  dataVersion: stat.version,
+  childrenVersion: stat.cversion,
+  aclVersion: stat.aversion,
+  createdZxid: stat.czxid,
+  modifiedZxid: stat.mzxid,
+  childrenZxid: stat.pzxid,
+  created: new Date(stat.ctime).toISOString(),
+  modified: new Date(stat.mtime).toISOString(),
+  ephemeralOwner: sessionOf(stat),
+  dataBytes: stat.dataLength,
+  children: stat.numChildren,
+})
+
+export const statText = (stat: Stat): string =>
+  Object.entries(statJson(stat))
+    .map(([name, value]) => `${name.padEnd(15)} ${value ?? 'none'}`)
+    .join('\n')
+
+export const znodeJson = (path: string, { data, stat }: Znode) => ({
+  path,
+  ...jsonBytes('data', data),
+  stat: statJson(stat),
+})
+
+/** Reads the option `--version`; -1 means any version. */
+export const toVersion = (text: string | undefined): number =>
+  text === undefined ? -1 : toWhole(text, '--version', 0)
+
+/** Waits for a request. @returns null if its znode does not exist. */
+export const unlessAbsent = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
+  request.catch((error) => {
+    if (isCoordinatorError(error, 'NO_NODE')) return null
+    throw error
+  })
+
+/** Lists all znodes below a path, parents before children. Those that are deleted meanwhile are left out. */
+export async function* descendants(
+  client: CoordinatorClient,
+  path: string,
+): AsyncGenerator<string, void, void> {
+  for (const name of [...(await client.getChildren(path))].sort()) {
+    const child = childPath(path, name)
+    yield child
+    try {
+      yield* descendants(client, child)
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NO_NODE')) throw error
+    }
+  }
+}
+
+/**
+ * Returns how many children were ever created below a znode. That gives the number of its next sequential
+ * child.
+ */
+export const createsOf = ({ cversion, numChildren }: Stat): number => Math.ceil((cversion + numChildren) / 2)
+
+const CREATES_AT_ONCE = 500
+
+/** Creates and deletes a child `count` times, to advance the parent's sequence counter. */
+export async function skipNumbers(client: CoordinatorClient, child: string, count: number): Promise<void> {
+  const pair: readonly MultiStep[] = [
+    { type: 'create', path: child, data: null },
+    { type: 'delete', path: child },
+  ]
+  for (let left = count; left > 0; left -= CREATES_AT_ONCE)
+    await client.multi(Array.from({ length: Math.min(left, CREATES_AT_ONCE) }, () => pair).flat())
+}
+
+/** ZooKeeper hides the digests in an access list from users who may not change it. */
+export const isHidden = (acl: readonly Acl[]): boolean =>
+  acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x'))

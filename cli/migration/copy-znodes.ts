@@ -1,0 +1,124 @@
+/** Copies znodes from one ensemble to another. */
+
+import type { CoordinatorClient, CreateOptions } from '../../client/coordinator/client.ts'
+import { CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
+import { TREE } from '../../runtime/cluster-znodes.ts'
+import { childPath, createsOf, isHidden, skipNumbers } from '../coordinators/znodes.ts'
+import { eachOf } from './each-of.ts'
+
+/** Znodes that are copied at a time. */
+const OUTSTANDING = 32
+/** Subtrees that are not copied, because each ensemble has its own. */
+const OWN: readonly string[] = ['/zookeeper', TREE]
+const REFUSALS = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
+/** Maximum number of children that are created and deleted to restore a parent's sequence counter. */
+const CREATES_MAX = 100_000
+
+/** How Apache ZooKeeper marks containers, and znodes with a TTL, in `ephemeralOwner`. */
+const CONTAINER_OWNER = 0x8000_0000_0000_0000n
+const TTL_MARK = 0xff_0000n
+const TTL_BITS = 40n
+
+export class ZnodeCopy {
+  readonly #from: CoordinatorClient
+  readonly #to: CoordinatorClient
+  readonly #onCopied: () => void
+  /**
+   * Number of children that were ever created, by parent. It gives the number of the next sequential child.
+   */
+  readonly #creates = new Map<string, number>()
+  ephemerals = 0
+  /** Paths and reasons of what could not be copied. */
+  readonly leftOut: string[] = []
+
+  /** @param onCopied - called for each znode that is copied. */
+  constructor(from: CoordinatorClient, to: CoordinatorClient, onCopied: () => void) {
+    this.#from = from
+    this.#to = to
+    this.#onCopied = onCopied
+  }
+
+  /**
+   * Copies a znode and everything below it, overwriting existing znodes. Ephemeral znodes are skipped,
+   * because they belong to their sessions.
+   */
+  async all(path: string): Promise<void> {
+    await this.#from.sync(path)
+    await this.#to.ensurePath(path.slice(0, path.lastIndexOf('/')))
+    for (let level = [path]; level.length > 0; ) {
+      const next: string[] = []
+      await eachOf(level.values(), OUTSTANDING, async (each) => {
+        next.push(...(await this.#copy(each)))
+      })
+      level = next
+    }
+    await eachOf(this.#creates.entries(), OUTSTANDING, ([parent, creates]) => this.#count(parent, creates))
+  }
+
+  /** Copies one znode, and returns the paths of its children. */
+  async #copy(path: string): Promise<readonly string[]> {
+    try {
+      const [{ data, stat }, { acl }, names] = await Promise.all([
+        this.#from.getData(path),
+        this.#from.getAcl(path),
+        this.#from.getChildren(path),
+      ])
+      const kind = kindOf(stat)
+      if (kind === 'ephemeral') {
+        this.ephemerals++
+        return []
+      }
+      if (path !== '/') {
+        await this.#write(path, data, { ...kind, acl })
+        if (createsOf(stat) > 0) this.#creates.set(path, createsOf(stat))
+        this.#onCopied()
+      }
+      return names.map((name) => childPath(path, name)).filter((child) => !OWN.includes(child))
+    } catch (error) {
+      if (isCoordinatorError(error, 'NO_NODE') && path !== '/') return [] // deleted meanwhile
+      if (!(error instanceof CoordinatorError && REFUSALS.has(error.code))) throw error
+      this.leftOut.push(`${path} and all below it: ${error.message}`)
+      return []
+    }
+  }
+
+  async #write(
+    path: string,
+    data: Uint8Array,
+    options: CreateOptions & { readonly acl: readonly Acl[] },
+  ): Promise<void> {
+    const { acl } = options
+    if (isHidden(acl))
+      throw new CoordinatorError('NO_AUTH', 'its access list is hidden; log in as its admin with --auth')
+    try {
+      await this.#to.create(path, data, options)
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+      await this.#to.setData(path, data)
+      await this.#to.setAcl(path, acl)
+    }
+  }
+
+  /** Creates and deletes children until the parent's sequence counter equals that of the source ensemble. */
+  async #count(parent: string, wanted: number): Promise<void> {
+    const stat = await this.#to.exists(parent)
+    const missing = stat === null ? 0 : wanted - createsOf(stat)
+    if (missing > CREATES_MAX) {
+      this.leftOut.push(
+        `${parent}: its next sequential child has number ${wanted} there, and a lower one here`,
+      )
+      return
+    }
+    await skipNumbers(this.#to, childPath(parent, 'catenary-copy'), missing)
+  }
+}
+
+function kindOf({ ephemeralOwner }: Stat): 'ephemeral' | Pick<CreateOptions, 'container' | 'ttlMs'> {
+  const owner = BigInt.asUintN(64, ephemeralOwner)
+  if (owner === 0n) return {}
+  if (owner === CONTAINER_OWNER) return { container: true }
+  return owner >> TTL_BITS === TTL_MARK
+    ? { ttlMs: Number(BigInt.asUintN(Number(TTL_BITS), owner)) }
+    : 'ephemeral'
+}

@@ -1,0 +1,131 @@
+/**
+ * Turns an RDB file into records. It reads the file twice: first to check all of it, then for the records.
+ * So a damaged file stores nothing, and a key is either stored with all its members or not at all.
+ */
+import { itemsOfRdb, type RdbKey } from '../../redis/rdb/items.ts'
+import type { RdbMember } from '../../redis/rdb/value-reader.ts'
+import { quoted } from '../output/bytes-as-text.ts'
+import { MemberBatch } from '../records/member-batch.ts'
+import type { ImportRecord } from '../records/record.ts'
+import { RdbFile } from './rdb-file.ts'
+import { keyInStore, refusalOfKey, refusalOfMember } from './rdb-limits.ts'
+
+/** The keys of a file that are wanted. */
+export interface Selection {
+  /** The only database to import, or null for all of them. */
+  readonly database: number | null
+  /** Number of the first key that is wanted. The keys of all databases are counted from 1. */
+  readonly fromKey: number
+}
+
+/**
+ * What the import does with a key of the RDB file. `unwanted` means that the user's choice of database or
+ * first key excludes it.
+ */
+export type Fate = 'stored' | 'expired' | 'refused' | 'unwanted'
+
+/**
+ * One step of the import: at most one record to store. A large collection takes several steps, all with the
+ * same `number`.
+ */
+interface Step {
+  /** The position of the key in the RDB file, counted from 1. */
+  readonly number: number
+  readonly record?: ImportRecord
+  /** Names what cannot be stored here, and says why. */
+  readonly leftOut?: string
+}
+
+export class RdbRecords {
+  readonly #fd: number
+  readonly #selection: Selection
+  /**
+   * The current time is read only once, so that both passes over the file agree on which keys have expired.
+   */
+  readonly #nowMs = Date.now()
+  /**
+   * The reason why a collection cannot be stored, by the position of its key in the file. The first pass over
+   * the file finds these reasons when it checks the members.
+   */
+  readonly #refusedCollections = new Map<number, string>()
+  /** For each Redis database, how many of its keys are stored, expired, refused or unwanted. */
+  readonly counts = new Map<number, Record<Fate, number>>()
+
+  /** Checks the whole file. @throws {RdbError} it is damaged, or of an unknown format. */
+  constructor(fd: number, selection: Selection) {
+    this.#fd = fd
+    this.#selection = selection
+    let number = 0
+    for (const item of itemsOfRdb(this.open())) {
+      if (item.type !== 'key') continue
+      const counts = this.counts.get(item.database) ?? { stored: 0, expired: 0, refused: 0, unwanted: 0 }
+      counts[this.#check(item, ++number)]++
+      this.counts.set(item.database, counts)
+    }
+  }
+
+  open(): RdbFile {
+    return new RdbFile(this.#fd)
+  }
+
+  /** Reads the file again. It yields at least one step for each key. */
+  *steps(file: RdbFile): Generator<Step, void> {
+    let number = 0
+    for (const item of itemsOfRdb(file)) {
+      if (item.type === 'other') {
+        yield { number: number + 1, leftOut: item.what }
+        continue
+      }
+      yield { number: ++number }
+      if (this.#whyNotNeeded(item, number) !== null) continue
+      const refusal = refusalOfKey(item) ?? this.#refusedCollections.get(number)
+      if (refusal === undefined) for (const record of this.#recordsOf(item)) yield { number, record }
+      else yield { number, leftOut: `${quoted(item.key)} of database ${item.database}: ${refusal}` }
+    }
+  }
+
+  #whyNotNeeded({ database, expiresAt }: RdbKey, number: number): 'unwanted' | 'expired' | null {
+    const { database: wanted, fromKey } = this.#selection
+    if (number < fromKey || (wanted !== null && database !== wanted)) return 'unwanted'
+    return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
+  }
+
+  #check(item: RdbKey, number: number): Fate {
+    const fate = this.#whyNotNeeded(item, number) ?? (refusalOfKey(item) === null ? null : 'refused')
+    const { value } = item
+    if (fate !== null || !('members' in value)) return fate ?? 'stored'
+    const key = keyInStore(item)
+    let refusal: string | null = null
+    let count = 0
+    // Do not leave this loop early: that would close the reader in the middle of the members.
+    for (const member of liveMembers(value.members, this.#nowMs)) {
+      refusal ??= refusalOfMember(key, value.type, member)
+      count++
+    }
+    if (refusal === null) return count === 0 ? 'expired' : 'stored'
+    this.#refusedCollections.set(number, refusal)
+    return 'refused'
+  }
+
+  *#recordsOf(item: RdbKey): Generator<ImportRecord, void> {
+    const { expiresAt, value } = item
+    const key = Buffer.from(keyInStore(item), 'latin1')
+    if (value.type === 'string') yield { key, value: value.value, expiresAt }
+    if (!('members' in value)) return
+    const batch = new MemberBatch({ key, type: value.type, expiresAt })
+    for (const [name, bytes] of liveMembers(value.members, this.#nowMs)) {
+      const full = batch.add(name, bytes)
+      if (full !== null) yield full
+    }
+    const rest = batch.end()
+    if (rest !== null) yield rest
+  }
+}
+
+/** Leaves out the fields of a hash that have expired. */
+function* liveMembers(members: Iterable<RdbMember>, nowMs: number): Generator<RdbMember, void> {
+  for (const member of members) {
+    const [, , expiresAt] = member
+    if (expiresAt === undefined || expiresAt > nowMs) yield member
+  }
+}

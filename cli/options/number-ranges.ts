@@ -1,0 +1,47 @@
+import type { Arguments } from 'yargs'
+import { DELEGATION_MS_MAX } from '../../protocol/leases.ts'
+import { SLOT_COUNT } from '../../protocol/slots.ts'
+import { UsageError } from './parse-values.ts'
+
+/**
+ * The least and greatest allowed value of each numeric option. The check matters, because some of these
+ * values are stored as settings of the whole cluster.
+ */
+const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
+  port: [0, 65_535],
+  'http-port': [0, 65_535],
+  chains: [1, SLOT_COUNT],
+  replicas: [1, 100],
+  'session-timeout': [100, 3_600_000],
+  'silence-timeout': [300, 3_600_000],
+  'gather-time': [0, 3_600_000],
+  'delegation-time': [0, DELEGATION_MS_MAX],
+  'group-commit-ms': [0, 50],
+  'store-delay-ms': [100, 600_000],
+  'join-rate': [1, 100],
+  cities: [1, Number.POSITIVE_INFINITY],
+}
+
+/** Validates all numeric options, because yargs reads `--port abc` as NaN. */
+export function refuseNumbers(argv: Arguments): true {
+  for (const [name, [min, max]] of Object.entries(BOUNDS)) {
+    const value = argv[name]
+    if (typeof value === 'number' && value !== max) wholeWithin(value, `--${name}`, min, max)
+  }
+  return true
+}
+
+/** @throws {UsageError} the number is not in the range, or not whole. */
+export const wholeWithin = (value: number, option: string, min: number, max: number): number =>
+  within(value, option, [min, max], 'whole number')
+
+/** @throws {UsageError} the number is not in the range. */
+export const numberWithin = (value: number, option: string, min: number, max: number): number =>
+  within(value, option, [min, max], 'number')
+
+function within(value: number, option: string, [min, max]: readonly [number, number], kind: string): number {
+  if (value >= min && value <= max && (kind === 'number' || Number.isInteger(value))) return value
+  const range = max === Number.POSITIVE_INFINITY ? `from ${min} on` : `from ${min} to ${max}`
+  const given = Number.isNaN(value) ? 'what was given is no number' : `not ${value}`
+  throw new UsageError(`${option}: use a ${kind} ${range}; ${given}`)
+}

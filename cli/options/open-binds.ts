@@ -1,0 +1,45 @@
+/** A process without logins listens only on loopback, unless the operator overrides that. */
+
+import { lookup } from 'node:dns/promises'
+import { BlockList } from 'node:net'
+import { flag } from './option-kinds.ts'
+import { UsageError } from './parse-values.ts'
+
+export const insecureOption = {
+  insecure: flag(
+    'Listen on other addresses than loopback, although everybody may do everything without --secret-file',
+  ),
+} as const
+
+interface BindArguments {
+  readonly insecure: boolean
+  readonly 'secret-file'?: string | undefined
+  readonly 'tls-mutual'?: boolean | undefined
+}
+
+const LOOPBACK = new BlockList()
+LOOPBACK.addSubnet('127.0.0.0', 8, 'ipv4')
+LOOPBACK.addAddress('::1', 'ipv6')
+
+/**
+ * Refuses to listen on an address that other machines can reach, unless clients must log in.
+ * @param host - an address or a host name. All addresses of a name are checked.
+ * @param option - the option that named it, for the message.
+ * @throws {UsageError} if other machines would get full access.
+ * @example
+ * await refuseOpenBind(args, args.host, '--host')
+ */
+export async function refuseOpenBind(args: BindArguments, host: string, option: string): Promise<void> {
+  if (args.insecure || args['secret-file'] !== undefined || args['tls-mutual'] === true) return
+  if (await isLoopback(host)) return
+  throw new UsageError(
+    `${option} ${host}: whoever reaches that address could read, change and delete everything. Give --secret-file FILE (\`catenary secret\` makes one), ` +
+      'or listen on 127.0.0.1; --insecure listens there all the same',
+  )
+}
+
+async function isLoopback(host: string): Promise<boolean> {
+  // Ignore an unknown host name here, because `listen` later reports it with a better message.
+  const addresses = await lookup(host, { all: true }).catch(() => [])
+  return addresses.every(({ address, family }) => LOOPBACK.check(address, family === 6 ? 'ipv6' : 'ipv4'))
+}

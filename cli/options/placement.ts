@@ -1,0 +1,31 @@
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import {
+  membersPlaced,
+  type Placement,
+  placementFromText,
+  placementToText,
+} from '../../protocol/site-placement.ts'
+import { UsageError } from './parse-values.ts'
+
+/** Reads `--placement`. @throws {UsageError} the text is not a placement. */
+export function parsePlacement(text: string): Placement {
+  const placement = placementFromText(text)
+  if (placement !== null) return placement
+  throw new UsageError(
+    `--placement: name each site once, with at least 1 member, as in a:2,b:1; or say none. Not "${text}"`,
+  )
+}
+
+/** @throws if the placement and the number of replicas contradict each other. */
+export function checkPlacement({
+  placement = [],
+  replicationFactor,
+  chainReplicas = {},
+}: Pick<ClusterOptions, 'placement' | 'replicationFactor' | 'chainReplicas'>): void {
+  const placed = membersPlaced(placement)
+  const other = [replicationFactor, ...Object.values(chainReplicas)].find((count) => count !== placed)
+  if (placed === 0 || other === undefined) return
+  throw new Error(
+    `the placement ${placementToText(placement)} is for ${placed} members in every chain, not for ${other}. Give --replicas and --placement together, with the same total; in a running cluster, \`catenary settings\` takes both`,
+  )
+}

@@ -1,0 +1,20 @@
+import type { Arguments } from 'yargs'
+import { UsageError } from './parse-values.ts'
+
+/** Options that are lists and may be given several times. */
+const LISTS = new Set(['servers', 'coordinator', 'member', 'members'])
+
+interface Declared {
+  readonly array: readonly string[]
+  readonly key: Readonly<Record<string, unknown>>
+}
+
+/** Refuses options that are given twice. yargs makes an array of them, which no command expects. */
+export function refuseRepeats(argv: Arguments, declared: Declared): true {
+  for (const [name, value] of Object.entries(argv)) {
+    const isOne = name in declared.key && !declared.array.includes(name) && !LISTS.has(name)
+    if (isOne && Array.isArray(value))
+      throw new UsageError(`--${name} is given ${value.length} times: once is enough`)
+  }
+  return true
+}

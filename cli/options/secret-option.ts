@@ -1,0 +1,33 @@
+/** Options for the cluster's secret. */
+
+import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
+import { CONNECTING, inGroup } from './option-groups.ts'
+import { text } from './option-kinds.ts'
+
+export const secretOption = inGroup(CONNECTING, {
+  'secret-file': {
+    type: 'string',
+    requiresArg: true,
+    describe: 'File with the secret of the cluster. A cluster without one lets everybody do everything',
+  },
+})
+
+/** The option for replacing the cluster's secret. Only commands that may run the chain manager accept it. */
+export const formerSecretOption = inGroup(CONNECTING, {
+  'former-secret-file': text(
+    'With a new --secret-file: file with the previous secret, which still protects the coordinators’ tree',
+  ),
+})
+
+export interface SecretArguments {
+  readonly 'secret-file'?: string | undefined
+  readonly 'former-secret-file'?: string | undefined
+}
+
+/** @throws the file cannot be read, or holds no secret. */
+export const secretOf = (args: SecretArguments): ClusterSecret | null =>
+  args['secret-file'] === undefined ? null : readSecretFile(args['secret-file'])
+
+/** @throws the file cannot be read, or holds no secret. */
+export const formerSecretOf = (args: SecretArguments): ClusterSecret | null =>
+  args['former-secret-file'] === undefined ? null : readSecretFile(args['former-secret-file'])

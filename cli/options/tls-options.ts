@@ -1,0 +1,85 @@
+/**
+ * TLS options for servers and for commands. They name files, because a key on the command line would be
+ * visible to everybody.
+ */
+
+import type { UrlTls } from '../../client/url.ts'
+import type { TlsFiles } from '../../runtime/security/tls.ts'
+import { isMembersCertificate, MEMBER_UNIT } from '../../transport/certificates.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
+import { inGroup, TLS } from './option-groups.ts'
+import { flag, text } from './option-kinds.ts'
+import { readOptionFile, UsageError } from './parse-values.ts'
+
+export const serverTlsOptions = inGroup(TLS, {
+  'tls-cert': text(
+    'File with the certificate of this process and its chain, in PEM. All ports and links then use TLS. Read again at SIGHUP',
+  ),
+  'tls-key': text('File with the key of --tls-cert, in PEM'),
+  'tls-ca': text('File with the CA of the other processes’ certificates, in PEM'),
+  'tls-mutual': flag('Every client needs a certificate that is signed by --tls-ca'),
+})
+
+export const clientTlsOptions = inGroup(TLS, {
+  'tls-ca': text('Use TLS: file with the CA of the servers’ certificates, in PEM'),
+  'tls-cert': text('With --tls-ca: file with our certificate, for servers that ask for one (--tls-mutual)'),
+  'tls-key': text('With --tls-ca: file with the key of --tls-cert'),
+})
+
+export interface TlsArguments {
+  readonly 'tls-cert'?: string | undefined
+  readonly 'tls-key'?: string | undefined
+  readonly 'tls-ca'?: string | undefined
+}
+
+/**
+ * Returns the TLS files, or null if TLS is off.
+ * @throws {UsageError} if an option is missing.
+ */
+export function tlsFilesOf(args: TlsArguments & { readonly 'tls-mutual': boolean }): TlsFiles | null {
+  const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca = null, 'tls-mutual': mutual } = args
+  checkPair(args)
+  if (cert !== undefined && key !== undefined) return { cert, key, ca, mutual }
+  if (ca !== null || mutual)
+    throw new UsageError(
+      '--tls-ca and --tls-mutual need the certificate of this process: --tls-cert and --tls-key',
+    )
+  return null
+}
+
+/**
+ * Reads the TLS files of a command. Without a CA, it trusts the authorities that Node.js trusts.
+ * @throws {UsageError} if an option is missing, or a file cannot be read.
+ */
+export function clientTlsOf(
+  { ca, cert, key, servername }: UrlTls,
+  { hasSecret }: { readonly hasSecret: boolean },
+): TlsOptions {
+  checkPair({ 'tls-cert': cert, 'tls-key': key })
+  const own =
+    cert === undefined || key === undefined
+      ? null
+      : { cert: readOptionFile('--tls-cert', cert), key: readOptionFile('--tls-key', key) }
+  // Instead of the cluster's secret, a command can use a certificate that was issued for a process of the
+  // cluster. It then connects only to processes that also have such a certificate.
+  const isOperators = own !== null && !hasSecret && isMembers('--tls-cert', own.cert)
+  return {
+    ...(ca !== undefined && { ca: readOptionFile('--tls-ca', ca) }),
+    ...own,
+    ...(servername !== undefined && { servername }),
+    ...(isOperators && { unit: MEMBER_UNIT }),
+  }
+}
+
+export function checkPair({ 'tls-cert': cert, 'tls-key': key }: TlsArguments): void {
+  if ((cert === undefined) !== (key === undefined))
+    throw new UsageError('--tls-cert and --tls-key belong together: give both, or neither')
+}
+
+function isMembers(option: string, pem: string): boolean {
+  try {
+    return isMembersCertificate(pem)
+  } catch (error) {
+    throw new UsageError(`${option} holds no certificate: ${(error as Error).message}`)
+  }
+}

@@ -1,0 +1,31 @@
+/**
+ * Rejects options that a command knows, but that have no effect in combination with its other options. Only
+ * the command line is checked, because environment variables and an options file may be meant for several
+ * calls.
+ */
+import { UsageError } from './parse-values.ts'
+
+/**
+ * @param reason - the text that follows the option's name, as in "does nothing beside --list".
+ * @throws {UsageError} one of these options is on the command line.
+ */
+export function refuseOptions(names: readonly string[], reason: string): void {
+  const unused = writtenOptions().find((name) => names.includes(name))
+  if (unused !== undefined) throw new UsageError(`--${unused} ${reason}`)
+}
+
+/** @throws {UsageError} an option other than these is on the command line. */
+export function refuseOtherOptions(names: readonly string[], reason: string): void {
+  refuseOptions(
+    writtenOptions().filter((name) => name !== 'config' && !names.includes(name)),
+    reason,
+  )
+}
+
+/** Lists the options on the command line. yargs also takes `--no-name`, `--name=value` and `--camelCase`. */
+export function writtenOptions(): string[] {
+  const words = process.argv.slice(2)
+  return (words.includes('--') ? words.slice(0, words.indexOf('--')) : words)
+    .flatMap((word) => /^--(?:no-)?([^=]+)/.exec(word)?.[1] ?? [])
+    .map((name) => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`))
+}

@@ -1,0 +1,207 @@
+/** Connects commands to the coordinators. */
+
+import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
+import { type CoordinatorErrorCode, isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { TICKET_SCHEME } from '../../protocol/access.ts'
+import type { Ticket } from '../../protocol/ticket.ts'
+import { clusterOptionsFromJson, PATHS } from '../../runtime/cluster-znodes.ts'
+import {
+  CERTIFIED_TREE,
+  MEMBER_ID,
+  type TreeAccess,
+  treeAccess,
+  treeAcl,
+} from '../../runtime/security/tree-access.ts'
+import { MEMBER_UNIT } from '../../transport/certificates.ts'
+import { UsageError } from '../options/parse-values.ts'
+import { type Located, locate } from './locate.ts'
+import { namedCoordinatorsOption, type TargetArguments, targetOptions } from './options.ts'
+import { targetOf } from './target.ts'
+
+export const ensembleOptions = { ...targetOptions, ...namedCoordinatorsOption } as const
+
+export interface SessionOptions {
+  /** Additional logins, each as `scheme:credentials`. */
+  readonly auth?: readonly string[] | undefined
+  /**
+   * True if the command may run without a time limit. Otherwise it must connect and finish within `timeout`.
+   */
+  readonly endless?: boolean
+}
+
+export type EnsembleArguments = TargetArguments & SessionOptions
+
+type Work<Result> = (client: CoordinatorClient, target: Located) => Promise<Result>
+
+const SESSION_MS = 6_000
+
+/** Finds the coordinators, opens a session, calls `work`, and closes the session in any case. */
+export const withEnsemble = async <Result>(args: EnsembleArguments, work: Work<Result>): Promise<Result> =>
+  withSession(await locate(targetOf(args)), args, work)
+
+/** Does what `withEnsemble` does, for a target whose coordinators were looked for already. */
+export async function withSession<Result>(
+  target: Located,
+  { auth, endless = false }: SessionOptions,
+  work: Work<Result>,
+): Promise<Result> {
+  const { timeoutMs, tls, silence } = target
+  const addresses = coordinatorsOf(target)
+  const access = accessOf(target)
+  const client = coordinator({
+    servers: addresses,
+    sessionTimeoutMs: SESSION_MS,
+    renewExpired: endless,
+    ...access,
+    ...(tls && { tls }),
+  })
+  let problem = ''
+  // Send a request only to capture the first connection error, for the timeout's message.
+  client.exists('/').catch((error: Error) => {
+    problem = `: ${error.message}`
+  })
+  const time = `${timeoutMs / 1000} s`
+  try {
+    await atMost(
+      timeoutMs,
+      connected(client),
+      () =>
+        `none of the coordinators ${addresses} has answered in ${time}${problem}. Are they running, and most of them? --coordinator names others` +
+        (silence === null
+          ? ''
+          : `
+Besides, ${silence}`),
+    )
+    const working = showTicket(client, target.ticket)
+      .then(() => introduced(client, auth))
+      .then(() => (access === CERTIFIED_TREE ? checkTaken(client) : undefined))
+      .then(() => checkCluster(client, target))
+      .then(() => work(client, target))
+    if (endless) return await working
+    return await atMost(
+      timeoutMs,
+      working,
+      () =>
+        `the coordinators ${addresses} have not answered in ${time}: a write may have happened. Do most of them run?`,
+    )
+  } catch (error) {
+    throw explained(error)
+  } finally {
+    await client.close()
+  }
+}
+
+/** Returns the addresses of the coordinators, comma-separated. @throws if none were found. */
+export function coordinatorsOf({ coordinators, silence }: Located): string {
+  if (coordinators.length > 0) return coordinators.join(',')
+  throw new Error(silence ?? 'no data server has named the coordinators: name them with --coordinator')
+}
+
+/**
+ * Returns how to log in at the coordinators, and the access list (ACL) for new znodes. If we have the
+ * cluster's secret, the certificate of a cluster process or the ticket of an admin, only the cluster may
+ * access these znodes. Otherwise everybody may.
+ */
+export function accessOf({ tls, secret, ticket }: Located): TreeAccess {
+  if (tls?.unit === MEMBER_UNIT) return CERTIFIED_TREE
+  return ticket?.treeId ? { acl: treeAcl(ticket.treeId) } : treeAccess(secret)
+}
+
+/** Logs in with the ticket of an admin. The ticket of another user opens nothing here, and is not sent. */
+async function showTicket(client: CoordinatorClient, ticket: Ticket | null): Promise<void> {
+  if (!ticket?.treeId) return
+  await client.addAuth(TICKET_SCHEME, `${ticket.user}:${ticket.password}`).catch((error: unknown) => {
+    if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
+    throw new Error(
+      `the coordinators do not accept the user ${ticket.user}. If the password or the grants have changed, log in again. Apache ZooKeeper knows no users, and needs --secret-file`,
+      { cause: error },
+    )
+  })
+}
+
+/**
+ * @throws if the coordinators serve another cluster than the target's. A data server may have named an
+ * address, such as 127.0.0.1, that means another process on this machine.
+ */
+async function checkCluster(client: CoordinatorClient, { clusterId, coordinators }: Located): Promise<void> {
+  if (clusterId === undefined) return
+  const znode = await client.getData(PATHS.cluster).catch((error: unknown) => {
+    if (isCoordinatorError(error, 'NO_NODE') || isCoordinatorError(error, 'NO_AUTH')) return null
+    throw error
+  })
+  const theirs = znode && clusterOptionsFromJson(new TextDecoder().decode(znode.data))?.clusterId
+  if (theirs && theirs !== clusterId)
+    throw new Error(
+      `the coordinators ${coordinators.join(',')} serve cluster "${theirs}", not "${clusterId}": nothing was done. --coordinator alone uses them all the same`,
+    )
+}
+
+/**
+ * @throws if the coordinators ignored our TLS certificate. We would then create znodes that nobody can
+ * access, not even we.
+ */
+async function checkTaken(client: CoordinatorClient): Promise<void> {
+  const identities = await client.whoAmI()
+  if (identities.some(({ scheme, user }) => scheme === MEMBER_ID.scheme && user === MEMBER_ID.id)) return
+  throw new Error(
+    'the coordinators have not looked at our certificate: they are not started with --tls-mutual. Leave --tls-cert out, or give --secret-file',
+  )
+}
+
+/** Logs in. The coordinator handles requests in order, so the next request already has these rights. */
+async function introduced(client: CoordinatorClient, auth: readonly string[] = []): Promise<void> {
+  for (const identity of auth) {
+    const [scheme = '', ...credentials] = identity.split(':')
+    if (credentials.length === 0)
+      throw new UsageError(
+        `--auth ${JSON.stringify(identity)}: it is scheme:credentials, such as digest:ann:secret`,
+      )
+    await client.addAuth(scheme, credentials.join(':'))
+  }
+}
+
+function connected(client: CoordinatorClient): Promise<void> {
+  if (client.state === 'connected') return Promise.resolve()
+  return new Promise((resolve) => {
+    const stop = client.onState((state) => {
+      if (state !== 'connected') return
+      stop()
+      resolve()
+    })
+  })
+}
+
+async function atMost<Result>(ms: number, work: Promise<Result>, otherwise: () => string): Promise<Result> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(otherwise())), ms)
+  })
+  work.catch(() => {}) // avoids an unhandled rejection if `work` fails after the timeout
+  try {
+    return await Promise.race([work, late])
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+const ADVICE: Partial<Record<CoordinatorErrorCode, string>> = {
+  NO_NODE: 'there is no such znode, or not its parent; `catenary znode ls` shows what there is',
+  NODE_EXISTS: 'it exists already; `catenary znode set` changes it',
+  BAD_VERSION: 'it has another version; `catenary znode stat` shows which',
+  NOT_EMPTY: 'it has children; --recursive deletes them, too',
+  NO_CHILDREN_FOR_EPHEMERALS: 'its parent is ephemeral, and those have no children',
+  RECONFIG_IN_PROGRESS:
+    'another change of the ensemble is under way; `catenary coordinator list` shows how far it is',
+  NEW_CONFIG_NO_QUORUM:
+    'too few of those who are to stay, or to come, can be reached: start them, the new one with --join, and repeat; `catenary coordinator list` shows what there is',
+  NO_AUTH:
+    'its access list forbids it; `catenary znode acl` shows it, --auth says who you are. What is below /catenary opens only to a user with the grant admin:, to the --secret-file of the cluster, or to certificates of its members',
+  CONNECTION_LOSS: 'the connection broke; a write may have happened: look, then repeat',
+  SESSION_EXPIRED: 'the session expired meanwhile; repeat',
+}
+
+function explained(error: unknown): unknown {
+  if (!isCoordinatorError(error)) return error
+  const advice = ADVICE[error.code]
+  return advice === undefined ? error : new Error(`${error.message}: ${advice}`, { cause: error })
+}
