@@ -1,8 +1,8 @@
 /** Writes the results of a run as JSON, and reads them again. */
 import * as v from 'valibot'
 import { count, parseJsonOrThrow, type Schema } from '../protocol/json.ts'
-import { parseDescription } from './experiment/description.ts'
-import { ExperimentError } from './experiment/experiment-error.ts'
+import { parseDescription } from './description/description.ts'
+import { ExperimentError } from './description/experiment-error.ts'
 import { RESULTS_VERSION, type Results } from './results.ts'
 
 /** Returns JSON with one line for each slice, and with five significant digits for each fraction. */

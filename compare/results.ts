@@ -2,7 +2,7 @@
  * Everything that one run of an experiment has measured, and under which conditions. This is the JSON file
  * that `catenary compare` writes. Tables and charts are made from it and from nothing else.
  */
-import type { Description } from './experiment/description.ts'
+import type { Description } from './description/description.ts'
 
 export const RESULTS_VERSION = 2
 

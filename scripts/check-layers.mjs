@@ -29,7 +29,7 @@ const MAY_IMPORT = {
   launcher: [...DEPLOYED_LAYERS, 'replication'],
   sim: [...DEPLOYED_LAYERS, 'replication', 'launcher'],
   compare: [...DEPLOYED_LAYERS, 'launcher', 'sim'],
-  learn: [...DEPLOYED_LAYERS, 'replication', 'launcher', 'sim', 'compare', 'experiments'],
+  learn: [...DEPLOYED_LAYERS, 'replication', 'launcher', 'sim', 'compare'],
   cli: [...DEPLOYED_LAYERS, 'replication', 'launcher', 'sim', 'compare', 'learn'],
   scripts: [],
 }
@@ -91,7 +91,7 @@ const PORTABLE = [
   'learn/page/znode-stage',
   'sim/explore',
   'replication',
-  'compare/experiment',
+  'compare/description',
   'compare/simulate/testbed.ts',
   'compare/simulate/simulated-run.ts',
 ]

@@ -1,5 +1,5 @@
-import { DURABILITIES, KEY_DISTRIBUTIONS, ROUTES } from '../../compare/experiment/description.ts'
-import { METRIC_NAMES } from '../../compare/experiment/metrics.ts'
+import { DURABILITIES, KEY_DISTRIBUTIONS, ROUTES } from '../../compare/description/description.ts'
+import { METRIC_NAMES } from '../../compare/description/metrics.ts'
 import { command } from '../command.ts'
 import { flag, number, text, textOr } from '../options/option-kinds.ts'
 import { splitList } from '../options/shared-options.ts'

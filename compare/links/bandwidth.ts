@@ -6,7 +6,7 @@
  *
  * The model is a fluid: it has no packets, headers, losses or slow start. It reads no clock.
  */
-import { type Link, linkOf, type Network } from '../experiment/network.ts'
+import { type Link, linkOf, type Network } from '../description/network.ts'
 
 type Ends = Pick<Link, 'from' | 'to'>
 

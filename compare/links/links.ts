@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { LocalSite } from '../../launcher/local-cluster.ts'
-import { type Network, replicaName } from '../experiment/network.ts'
+import { type Network, replicaName } from '../description/network.ts'
 import { builtFile } from '../systems/own-program.ts'
 import type { RelayRequest } from './relay-process.ts'
 

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { renameSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Network } from '../experiment/network.ts'
+import type { Network } from '../description/network.ts'
 import { Shaper } from './shaper.ts'
 import { socketPath } from './via.ts'
 

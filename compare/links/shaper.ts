@@ -2,7 +2,7 @@
  * Copies bytes between sockets as a network would: first through its bandwidths, and then after its delay.
  */
 import type { Socket } from 'node:net'
-import { type Link, linkOf, type Network } from '../experiment/network.ts'
+import { type Link, linkOf, type Network } from '../description/network.ts'
 import { Alarm, nowMs } from './alarm.ts'
 import { Bandwidth, type Flow } from './bandwidth.ts'
 

@@ -1,4 +1,4 @@
-import type { Point } from '../experiment/experiment.ts'
+import type { Point } from '../description/experiment.ts'
 import type { Load } from './task.ts'
 
 const LEAD_IN_MS = 60

@@ -1,4 +1,4 @@
-import { replicaName } from '../experiment/network.ts'
+import { replicaName } from '../description/network.ts'
 
 /**
  * Describes how the members of a system differ from the positions that they had. Returns null if they do not.

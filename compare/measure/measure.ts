@@ -3,9 +3,9 @@
  * them in short slices, so that the slices of one round meet nearly the same noise.
  */
 import { openCpuQuota } from '../cpu-quota.ts'
-import type { Contender } from '../experiment/contenders.ts'
-import type { Experiment, Point } from '../experiment/experiment.ts'
-import { ExperimentError } from '../experiment/experiment-error.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Experiment, Point } from '../description/experiment.ts'
+import { ExperimentError } from '../description/experiment-error.ts'
 import { startLoadGenerator } from '../load/load-generator.ts'
 import type { Recorder } from '../results.ts'
 import { catenarySystem } from '../systems/catenary.ts'

@@ -1,7 +1,7 @@
 /** Decides which systems run side by side, and at which points they are measured before they are stopped. */
-import type { Contender } from '../experiment/contenders.ts'
-import type { Experiment, Point } from '../experiment/experiment.ts'
-import { isPlain } from '../experiment/network.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Experiment, Point } from '../description/experiment.ts'
+import { isPlain } from '../description/network.ts'
 
 /** One line of the results. Each side has a load generator of its own. */
 export interface Side {

@@ -2,7 +2,7 @@
  * Estimates how much of a run's time has passed. Each step has a guessed duration, and the guesses for the
  * steps to come are corrected by how long the steps of their kind have really taken.
  */
-import type { Experiment, Point } from '../experiment/experiment.ts'
+import type { Experiment, Point } from '../description/experiment.ts'
 import { loadOf } from '../load/load-of-point.ts'
 import type { Recorder } from '../results.ts'
 import { roundsAt, type Stage } from './plan.ts'

@@ -1,6 +1,6 @@
 import { cpus } from 'node:os'
-import type { Contender } from '../experiment/contenders.ts'
-import type { Point } from '../experiment/experiment.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Point } from '../description/experiment.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { Load } from '../load/task.ts'
 import { threadCpuUsOf } from '../process-cpu.ts'

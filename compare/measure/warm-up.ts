@@ -2,7 +2,7 @@
  * The loads that warm a system up, by the same rule for all systems. A JVM or a Node.js process compiles its
  * code while it runs. Until it has finished, a request needs several times as much CPU time.
  */
-import type { Point } from '../experiment/experiment.ts'
+import type { Point } from '../description/experiment.ts'
 import type { OperationType } from '../load/target.ts'
 import type { Load, Loop, WorkloadSpec } from '../load/task.ts'
 

@@ -4,9 +4,9 @@
  * Slices of one round meet the same noise, so two contenders are compared by their ratios in each round. The
  * control is the first contender once more: its ratios show how large a difference chance alone makes.
  */
-import type { Contender } from '../experiment/contenders.ts'
-import { type Case, type Experiment, experimentOf, type Point } from '../experiment/experiment.ts'
-import type { MetricName } from '../experiment/metrics.ts'
+import type { Contender } from '../description/contenders.ts'
+import { type Case, type Experiment, experimentOf, type Point } from '../description/experiment.ts'
+import type { MetricName } from '../description/metrics.ts'
 import type { Results, Slice } from '../results.ts'
 import { medianOf, type Spread, spreadOf } from '../statistics.ts'
 import { METRICS } from './metrics.ts'

@@ -1,7 +1,7 @@
 /**
  * Lays out the panels of an experiment as one picture, with a legend and a caption that says how it was made.
  */
-import type { Contender } from '../experiment/contenders.ts'
+import type { Contender } from '../description/contenders.ts'
 import type { Analysis } from './analysis.ts'
 import { conditionsOf, controlOf, labelOf, originOf } from './captions.ts'
 import { METRICS } from './metrics.ts'

@@ -1,4 +1,4 @@
-import { METRIC_NAMES } from '../experiment/metrics.ts'
+import { METRIC_NAMES } from '../description/metrics.ts'
 import type { Analysis } from './analysis.ts'
 import { predict } from './formulas.ts'
 

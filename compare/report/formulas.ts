@@ -3,12 +3,12 @@
  * count only the delays on the path of a request, and the work of the busiest replica. So they are limits
  * that a system can approach, and the distance from a measurement is the cost of everything else.
  */
-import type { Contender, OurContender } from '../experiment/contenders.ts'
-import type { Case, Point } from '../experiment/experiment.ts'
-import type { Fault } from '../experiment/faults.ts'
-import type { MetricName } from '../experiment/metrics.ts'
-import { clientName, linkOf, replicaName } from '../experiment/network.ts'
-import { routeOf } from '../experiment/route.ts'
+import type { Contender, OurContender } from '../description/contenders.ts'
+import type { Case, Point } from '../description/experiment.ts'
+import type { Fault } from '../description/faults.ts'
+import type { MetricName } from '../description/metrics.ts'
+import { clientName, linkOf, replicaName } from '../description/network.ts'
+import { routeOf } from '../description/route.ts'
 import { medianOf } from '../statistics.ts'
 import { readShare } from '../workload/workloads.ts'
 import type { Analysis } from './analysis.ts'

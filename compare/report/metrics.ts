@@ -1,6 +1,6 @@
 /** How each figure is read from a slice, and how it is printed. */
 import { latencyText, microsText, rateText } from '../../runtime/number-text.ts'
-import type { MetricName } from '../experiment/metrics.ts'
+import type { MetricName } from '../description/metrics.ts'
 import type { Interval, Latencies, Slice } from '../results.ts'
 
 interface Metric {

@@ -2,11 +2,11 @@
  * Draws one figure of one case: as lines over the parameter that varies, as lines over time if there are
  * faults, and otherwise as bars.
  */
-import type { Contender } from '../experiment/contenders.ts'
-import type { Case, Point } from '../experiment/experiment.ts'
-import { faultText } from '../experiment/faults.ts'
-import type { MetricName } from '../experiment/metrics.ts'
-import { PARAMETERS } from '../experiment/parameters.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Case, Point } from '../description/experiment.ts'
+import { faultText } from '../description/faults.ts'
+import type { MetricName } from '../description/metrics.ts'
+import { PARAMETERS } from '../description/parameters.ts'
 import { type Spread, spreadOf } from '../statistics.ts'
 import type { Analysis } from './analysis.ts'
 import { labelOf } from './captions.ts'

@@ -1,9 +1,9 @@
 /** The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. */
 import { latencyText, rateText, timesText } from '../../runtime/number-text.ts'
-import type { Contender } from '../experiment/contenders.ts'
-import type { Case, Point } from '../experiment/experiment.ts'
-import type { MetricName } from '../experiment/metrics.ts'
-import { PARAMETERS } from '../experiment/parameters.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { Case, Point } from '../description/experiment.ts'
+import type { MetricName } from '../description/metrics.ts'
+import { PARAMETERS } from '../description/parameters.ts'
 import type { Slice } from '../results.ts'
 import { medianOf, spreadText } from '../statistics.ts'
 import type { Analysis } from './analysis.ts'

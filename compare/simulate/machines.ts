@@ -9,9 +9,9 @@ import type { Transit } from '../../sim/kernel/network-model.ts'
 import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { Scheduler } from '../../sim/kernel/scheduler.ts'
 import { STORE_LISTENER } from '../../sim/server/sim-data-server.ts'
-import type { Costs } from '../experiment/costs.ts'
-import type { Point } from '../experiment/experiment.ts'
-import { linkOf } from '../experiment/network.ts'
+import type { Costs } from '../description/costs.ts'
+import type { Point } from '../description/experiment.ts'
+import { linkOf } from '../description/network.ts'
 import { type NarrowLink, NarrowLinks } from './narrow-links.ts'
 
 /** Is told what the machines do, so that a page can draw it. Hosts have their names in the experiment. */

@@ -1,7 +1,7 @@
 /** Runs the model of bandwidth that real processes get, too, in virtual time. */
 import type { Timer } from '../../protocol/timers.ts'
 import type { Scheduler } from '../../sim/kernel/scheduler.ts'
-import type { Network } from '../experiment/network.ts'
+import type { Network } from '../description/network.ts'
 import { Bandwidth } from '../links/bandwidth.ts'
 
 /** One direction between two hosts. Its messages pass in order. */

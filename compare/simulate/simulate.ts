@@ -1,9 +1,9 @@
 /** Runs an experiment in the simulator. The same description gives the same results. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { Rng } from '../../sim/kernel/rng.ts'
-import type { OurContender } from '../experiment/contenders.ts'
-import { costsText, DEFAULT_COSTS } from '../experiment/costs.ts'
-import type { Experiment, Point } from '../experiment/experiment.ts'
+import type { OurContender } from '../description/contenders.ts'
+import { costsText, DEFAULT_COSTS } from '../description/costs.ts'
+import type { Experiment, Point } from '../description/experiment.ts'
 import type { Recorder, SystemRecord } from '../results.ts'
 import { SimulatedRun } from './simulated-run.ts'
 

@@ -1,7 +1,7 @@
 /** Sends the load of an experiment to a testbed, and takes its slices. */
 import { asRequestId } from '../../protocol/ids.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { Point } from '../experiment/experiment.ts'
+import type { Point } from '../description/experiment.ts'
 import { type CatenaryClient, submitTo } from '../load/catenary-operations.ts'
 import { loadOf } from '../load/load-of-point.ts'
 import { memberChange } from '../load/member-change.ts'

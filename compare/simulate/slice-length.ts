@@ -2,7 +2,7 @@
  * The length of a simulated slice. Each request costs real time, so a slice is shortened where the rate is
  * high. It stays long against the delays of the links.
  */
-import type { Point } from '../experiment/experiment.ts'
+import type { Point } from '../description/experiment.ts'
 
 /** A slice may end when it has this many requests. */
 const REQUESTS = 1000

@@ -2,7 +2,7 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '../../launcher/free-ports.ts'
-import { isPlain } from '../experiment/network.ts'
+import { isPlain } from '../description/network.ts'
 import type { PeerSpec } from '../load/target.ts'
 import type { SystemRecord } from '../results.ts'
 import { PeerGroup } from './process-group.ts'

@@ -1,7 +1,7 @@
 /** What a store must offer to take part in an experiment on real processes. */
-import type { OurContender } from '../experiment/contenders.ts'
-import type { Point } from '../experiment/experiment.ts'
-import type { Network } from '../experiment/network.ts'
+import type { OurContender } from '../description/contenders.ts'
+import type { Point } from '../description/experiment.ts'
+import type { Network } from '../description/network.ts'
 import type { OperationType, TargetSpec } from '../load/target.ts'
 import type { SystemRecord } from '../results.ts'
 

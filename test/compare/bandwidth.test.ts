@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Network, networkOf } from '../../compare/experiment/network.ts'
+import { type Network, networkOf } from '../../compare/description/network.ts'
 import { Bandwidth } from '../../compare/links/bandwidth.ts'
 
 const networkWith = (...links: string[]): Network =>

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { builtInNames, readExperiment } from '../../cli/compare/experiment-files.ts'
-import { parseDescription, withFlags } from '../../compare/experiment/description.ts'
-import { experimentOf } from '../../compare/experiment/experiment.ts'
-import { ExperimentError } from '../../compare/experiment/experiment-error.ts'
-import { linkOf } from '../../compare/experiment/network.ts'
-import { valuesOf } from '../../compare/experiment/parameters.ts'
+import { parseDescription, withFlags } from '../../compare/description/description.ts'
+import { experimentOf } from '../../compare/description/experiment.ts'
+import { ExperimentError } from '../../compare/description/experiment-error.ts'
+import { linkOf } from '../../compare/description/network.ts'
+import { valuesOf } from '../../compare/description/parameters.ts'
 
 const experiment = (data: unknown) => experimentOf(parseDescription(data))
 function onlyPoint(data: unknown) {

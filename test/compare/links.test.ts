@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { networkOf } from '../../compare/experiment/network.ts'
+import { networkOf } from '../../compare/description/network.ts'
 import { Links } from '../../compare/links/links.ts'
 import { socketPath } from '../../compare/links/via.ts'
 

@@ -1,11 +1,11 @@
-/** Holds the files of experiments/papers to the main claims of the papers. */
+/** Holds the files of compare/experiments/papers to the main claims of the papers. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { parseDescription } from '../../compare/experiment/description.ts'
-import { experimentOf } from '../../compare/experiment/experiment.ts'
+import { parseDescription } from '../../compare/description/description.ts'
+import { experimentOf } from '../../compare/description/experiment.ts'
 import { simulatedSlices } from '../support/simulated-slices.ts'
 
-const FOLDER = 'experiments/papers'
+const FOLDER = 'compare/experiments/papers'
 const figure = (file: string) => parseDescription(JSON.parse(readFileSync(`${FOLDER}/${file}`, 'utf8')))
 
 test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { CONTENDERS } from '../../compare/experiment/contenders.ts'
-import { networkOf } from '../../compare/experiment/network.ts'
+import { CONTENDERS } from '../../compare/description/contenders.ts'
+import { networkOf } from '../../compare/description/network.ts'
 import { openTarget } from '../../compare/load/open-target.ts'
 import type { Target, TargetSpec, WireOperation } from '../../compare/load/target.ts'
 import { PEERS } from '../../compare/systems/peers.ts'

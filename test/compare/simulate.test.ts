@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseDescription } from '../../compare/experiment/description.ts'
+import { parseDescription } from '../../compare/description/description.ts'
 import { simulatedSlices } from '../support/simulated-slices.ts'
 
 const WRITES = { reads: 0, records: 100 }

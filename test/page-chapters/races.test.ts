@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { type Description, parseDescription } from '../../compare/experiment/description.ts'
-import { experimentOf } from '../../compare/experiment/experiment.ts'
+import { type Description, parseDescription } from '../../compare/description/description.ts'
+import { experimentOf } from '../../compare/description/experiment.ts'
 import type { RaceScenario } from '../../learn/page/chapters/chapter.ts'
 import { changesOf, withChanges } from '../../learn/page/race/changes.ts'
 import {
@@ -79,7 +79,7 @@ const SHORT_NAMES: Partial<Record<ProtocolName, string>> = {
 const HEALTHY = conditionsOf(fileOf('healthy'))
 
 function fileOf(id: string): Description {
-  const path = new URL(`../../experiments/race/${id}.json`, import.meta.url)
+  const path = new URL(`../../compare/experiments/race/${id}.json`, import.meta.url)
   return parseDescription(JSON.parse(readFileSync(path, 'utf8')))
 }
 

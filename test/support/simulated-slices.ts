@@ -1,5 +1,5 @@
-import { parseDescription } from '../../compare/experiment/description.ts'
-import { experimentOf } from '../../compare/experiment/experiment.ts'
+import { parseDescription } from '../../compare/description/description.ts'
+import { experimentOf } from '../../compare/description/experiment.ts'
 import type { Recorder, Slice } from '../../compare/results.ts'
 import { simulate } from '../../compare/simulate/simulate.ts'
 

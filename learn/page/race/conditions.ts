@@ -2,7 +2,7 @@
  * A race runs several replication protocols side by side in a simulation. This file defines its conditions,
  * such as the load and the faults, which are the same for every protocol.
  */
-import healthy from '../../../experiments/race/healthy.json' with { type: 'json' }
+import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
 import { Rng } from '../../../sim/kernel/rng.ts'
 
 interface Protocol {

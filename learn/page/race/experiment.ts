@@ -2,11 +2,11 @@
  * Converts between the conditions of a race, which the page's controls change, and an experiment of
  * `catenary compare`. So both simulate the same machines.
  */
-import { type Description, parseDescription } from '../../../compare/experiment/description.ts'
-import { experimentOf } from '../../../compare/experiment/experiment.ts'
-import { clientName, linkOf, replicaName } from '../../../compare/experiment/network.ts'
+import { type Description, parseDescription } from '../../../compare/description/description.ts'
+import { experimentOf } from '../../../compare/description/experiment.ts'
+import { clientName, linkOf, replicaName } from '../../../compare/description/network.ts'
+import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
 import type { TestbedOptions } from '../../../compare/simulate/testbed.ts'
-import healthy from '../../../experiments/race/healthy.json' with { type: 'json' }
 import {
   type Conditions,
   indexOfPosition,
@@ -18,7 +18,7 @@ import {
   replicasAtA,
 } from './conditions.ts'
 
-/** Reads a file of experiments/race. @throws {RangeError} it is not one point with an offered rate. */
+/** Reads a file of compare/experiments/race. @throws {RangeError} it is not one point with an offered rate. */
 export function conditionsOf(description: Description): Conditions {
   const { seed, contenders, points } = experimentOf(description)
   const [point] = points

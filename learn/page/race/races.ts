@@ -1,17 +1,17 @@
 /**
  * The side-by-side runs of several protocols (races) that chapter 15 shows. Their conditions are in
- * experiments/race. test/page-chapters/races.test.ts checks each sentence for the reader against the
+ * compare/experiments/race. test/page-chapters/races.test.ts checks each sentence for the reader against the
  * simulated run.
  */
-import { parseDescription } from '../../../compare/experiment/description.ts'
-import headDies from '../../../experiments/race/head-dies.json' with { type: 'json' }
-import healthy from '../../../experiments/race/healthy.json' with { type: 'json' }
-import reads from '../../../experiments/race/reads.json' with { type: 'json' }
-import rivals from '../../../experiments/race/rivals.json' with { type: 'json' }
-import slow from '../../../experiments/race/slow.json' with { type: 'json' }
-import tailDies from '../../../experiments/race/tail-dies.json' with { type: 'json' }
-import twoSites from '../../../experiments/race/two-sites.json' with { type: 'json' }
-import writes from '../../../experiments/race/writes.json' with { type: 'json' }
+import { parseDescription } from '../../../compare/description/description.ts'
+import headDies from '../../../compare/experiments/race/head-dies.json' with { type: 'json' }
+import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
+import reads from '../../../compare/experiments/race/reads.json' with { type: 'json' }
+import rivals from '../../../compare/experiments/race/rivals.json' with { type: 'json' }
+import slow from '../../../compare/experiments/race/slow.json' with { type: 'json' }
+import tailDies from '../../../compare/experiments/race/tail-dies.json' with { type: 'json' }
+import twoSites from '../../../compare/experiments/race/two-sites.json' with { type: 'json' }
+import writes from '../../../compare/experiments/race/writes.json' with { type: 'json' }
 import type { RaceScenario, RaceStop } from '../chapters/chapter.ts'
 import { type Conditions, LOAD_FROM_MS, lengthMsOf, type ProtocolName, RACE_MS } from './conditions.ts'
 import { conditionsOf } from './experiment.ts'
