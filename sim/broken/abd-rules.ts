@@ -1,4 +1,4 @@
-/** The rules of ABD, and how to disable each. The scenarios are in test/leaderless/abd-stories.ts. */
+/** The rules of ABD, and how to disable each. The scenarios are in test/replication/abd/abd-stories.ts. */
 import type { Key } from '../../protocol/ids.ts'
 import type { Abd } from '../../replication/abd/core/state.ts'
 import type { Registers } from '../../replication/leaderless/registers.ts'

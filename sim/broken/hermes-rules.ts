@@ -5,7 +5,7 @@ import { answerUpdate, closeRound } from '../../replication/hermes/core/coordina
 import type { BusyKey, Hermes, Outbox, Round } from '../../replication/hermes/core/state.ts'
 import type { BrokenRule, Mutation } from './rule.ts'
 
-/** Returns a rule whose scenario in test/leaderless/hermes-stories.ts has the rule as its title. */
+/** Returns a rule whose scenario in test/replication/hermes/hermes-stories.ts has the rule as its title. */
 const told = (rule: string, change: Mutation['change']): BrokenRule => ({
   rule,
   mutant: { change, noticed: { story: rule } },

@@ -1,5 +1,5 @@
 /**
- * Tests expiry while slots move, and while very many keys expire at once. test/scenarios has the other cases.
+ * Tests expiry while slots move, and while very many keys expire at once. test/chain/scenarios has the other cases.
  */
 import { describe, expect, test } from 'vitest'
 import type { ProgramRunner } from '../../chain/programs/programs.ts'

@@ -4,7 +4,7 @@ import { createCluster } from '../../coordinator/manager-process/cluster-znode.t
 import { readOldTree, writeTree } from '../../coordinator/manager-process/write-tree.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { Ensemble } from '../coordinator-process/ensemble.ts'
+import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
 test('a manager that founds a cluster while the old one is being recovered does not keep it out', async () => {

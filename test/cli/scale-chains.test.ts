@@ -9,7 +9,7 @@ import { slotOrderStep } from '../../coordinator/manager-process/chain-orders.ts
 import { ensureFolders } from '../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { chainPath, PATHS } from '../../runtime/cluster-znodes.ts'
-import { Ensemble } from '../coordinator-process/ensemble.ts'
+import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { catenary } from './run-catenary.ts'

@@ -14,7 +14,7 @@ import { type CoordinatorClient, coordinator } from '../../client/coordinator/cl
 import { textOfGrant } from '../../protocol/access.ts'
 import { newRecord } from '../../runtime/security/passwords.ts'
 import type { UserZnode } from '../../runtime/security/user-znode.ts'
-import { TinyCoordinator } from '../manager-process/tiny-coordinator.ts'
+import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 
 const tiny = new TinyCoordinator()
 let client: CoordinatorClient

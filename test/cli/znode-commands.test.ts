@@ -5,7 +5,7 @@ import { branchText } from '../../cli/commands/znode/tree.ts'
 import { aclText, toAcl } from '../../cli/coordinators/acl-text.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import type { Stat } from '../../protocol/zookeeper/records.ts'
-import { Ensemble, eventually } from '../coordinator-process/ensemble.ts'
+import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { catenary } from './run-catenary.ts'
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))

@@ -11,7 +11,7 @@ import { sessionBounds } from '../../coordinator/process/listener-limits.ts'
 import { negotiateTimeout } from '../../coordinator/znodes/session-clock.ts'
 import { addressIn } from '../../protocol/address.ts'
 import { treeAccess } from '../../runtime/security/tree-access.ts'
-import { RawClient } from '../coordinator-process/raw-client.ts'
+import { RawClient } from '../coordinator/process/raw-client.ts'
 import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 import {
   memberAt,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { catenary } from '../cli/run-catenary.ts'
-import { Ensemble } from '../coordinator-process/ensemble.ts'
+import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 
 const ANN = { scheme: 'digest', auth: 'ann:secret' }

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
-import { Disconnected, Expired, RawClient, textOf } from '../coordinator-process/raw-client.ts'
+import { Disconnected, Expired, RawClient, textOf } from '../coordinator/process/raw-client.ts'
 import { STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 import { type Coordinators, type LocatedClient, withCoordinators } from '../support/coordinators.ts'
 

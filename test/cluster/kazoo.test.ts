@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, test } from 'vitest'
 import { NodeTls } from '../../runtime/security/tls.ts'
-import { Ensemble, eventually } from '../coordinator-process/ensemble.ts'
+import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import { withCoordinators } from '../support/coordinators.ts'
 

@@ -1,6 +1,6 @@
 /** Several watches of one client on one znode, on our coordinators and on Apache ZooKeeper. */
 import { test } from 'vitest'
-import { Ensemble } from '../coordinator-process/ensemble.ts'
+import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 import { tellWatchStories } from '../support/watch-stories.ts'
 

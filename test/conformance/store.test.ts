@@ -10,7 +10,7 @@ import { asEpoch, asKey, asMillis, asRequestNumber, asSeq, asSessionId } from '.
 import { DeferredStore } from '../../server/storage/deferred-store.ts'
 import type { DurableStore } from '../../server/storage/durable-store.ts'
 import { openLmdbStore } from '../../server/storage/lmdb-store.ts'
-import { StoreModel } from '../runtime/storage/store-model.ts'
+import { StoreModel } from '../server/storage/store-model.ts'
 
 /**
  * A store under test. `disturb` does something that must change no data, such as a background flush or a

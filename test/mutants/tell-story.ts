@@ -1,11 +1,11 @@
 /** Runs the story whose title begins with the argument, and prints how it has failed, as JSON. */
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
-import { ABD_STORIES } from '../leaderless/abd-stories.ts'
-import { HERMES_STORIES } from '../leaderless/hermes-stories.ts'
-import { PRIMARY_BACKUP_STORIES } from '../primary-backup/stories.ts'
-import { QUORUM_STORIES } from '../quorum/lease-stories.ts'
-import { LEASE_STORIES } from '../simulator/control/lease-stories.ts'
-import { CARRIER_STORIES } from '../simulator/failures/carrier-stories.ts'
+import { ABD_STORIES } from '../replication/abd/abd-stories.ts'
+import { HERMES_STORIES } from '../replication/hermes/hermes-stories.ts'
+import { PRIMARY_BACKUP_STORIES } from '../replication/primary-backup/stories.ts'
+import { QUORUM_STORIES } from '../replication/quorum/lease-stories.ts'
+import { LEASE_STORIES } from '../sim/control/lease-stories.ts'
+import { CARRIER_STORIES } from '../sim/failures/carrier-stories.ts'
 
 const title = process.argv[2] ?? ''
 const stories = [

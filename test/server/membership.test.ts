@@ -7,7 +7,7 @@ import type { Logger } from '../../runtime/logger.ts'
 import { nodeControlPorts } from '../../runtime/node-control-ports.ts'
 import { Membership } from '../../server/membership/membership.ts'
 import type { MembershipServer } from '../../server/membership/membership-ports.ts'
-import { Ensemble, eventually } from '../coordinator-process/ensemble.ts'
+import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
 /**

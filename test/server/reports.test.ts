@@ -4,7 +4,7 @@ import { nodeTimers } from '../../client/node-timers.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { reportPath, syncedPath } from '../../runtime/cluster-znodes.ts'
 import { Reports } from '../../server/membership/reports.ts'
-import { Ensemble } from '../coordinator-process/ensemble.ts'
+import { Ensemble } from '../coordinator/process/ensemble.ts'
 
 const [chain, server] = [asChainId('c0'), asServerId('n1')]
 const PATH = reportPath(chain, server)

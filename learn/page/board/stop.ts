@@ -20,7 +20,7 @@ export interface Stop {
   /** The run pauses at the first moment after the previous stop at which this predicate is true. */
   readonly when: Fact
   /**
-   * Further conditions that must hold for the sentence `say` to be true. test/page-chapters/stops.test.ts
+   * Further conditions that must hold for the sentence `say` to be true. test/learn/page/chapters/stops.test.ts
    * checks them when the scenario pauses here.
    */
   readonly claims: readonly Fact[]

@@ -44,7 +44,7 @@ interface Named {
   readonly title: string
   /** The things to look at while it runs, one sentence each. */
   readonly watch: readonly string[]
-  /** The outcome that the reader has seen at the end, in one sentence. test/page-chapters checks it. */
+  /** The outcome that the reader has seen at the end, in one sentence. test/learn/page/chapters checks it. */
   readonly outcome: string
 }
 

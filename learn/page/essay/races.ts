@@ -1,4 +1,4 @@
-/** The races of the essay. test/page-chapters/essay.test.ts checks each verdict against its numbers. */
+/** The races of the essay. test/learn/page/chapters/essay.test.ts checks each verdict against its numbers. */
 import { type Conditions, LOAD_FROM_MS, type ProtocolName } from '../race/conditions.ts'
 import { RACES } from '../race/races.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The Raft runs of chapter 12. Each function returns a picture for each stop.
- * test/page-chapters/raft-stops.test.ts holds every sentence to the state of the cores.
+ * test/learn/page/chapters/raft-stops.test.ts holds every sentence to the state of the cores.
  */
 import type { StageFrame } from '../stage/frame.ts'
 import { RaftBoard } from './raft-board.ts'

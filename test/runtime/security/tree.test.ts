@@ -10,7 +10,7 @@ import { newRecord } from '../../../runtime/security/passwords.ts'
 import { treeAccess } from '../../../runtime/security/tree-access.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
 import { Users } from '../../../runtime/security/users.ts'
-import { Ensemble, eventually } from '../../coordinator-process/ensemble.ts'
+import { Ensemble, eventually } from '../../coordinator/process/ensemble.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
 
 const SECRET = { coordinatorPassword: 'from-the-secret' }

@@ -1,0 +1,132 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import {
+  type Configuration,
+  publishAtOnce,
+  publishWithReady,
+  readAtOnce,
+  readWithReady,
+  tryReadWithReady,
+  watchConfiguration,
+} from '../../../client/recipes/configuration.ts'
+import { eventually } from '../../coordinator/process/ensemble.ts'
+import { World } from './world.ts'
+
+let world: World
+let reader: CoordinatorClient
+let writer: CoordinatorClient
+beforeAll(async () => {
+  world = await World.start()
+  // The reader connects to a different coordinator than the writer, so it may not see acknowledged writes
+  // yet.
+  reader = world.client({ member: 1 })
+  writer = world.client({ member: 2 })
+})
+afterAll(() => world.stop())
+
+const decoder = new TextDecoder()
+const wordsOf = (configuration: Configuration) =>
+  [...configuration].map(([name, data]) => `${name}=${decoder.decode(data)}`).join(' ')
+const parts = (word: string) => ({ a: word, b: word })
+const whole = (word: string) => `a=${word} b=${word}`
+
+/**
+ * Wraps the reader's client. Before its request number `position`, the wrapper runs `happens`, and waits
+ * until the reader's coordinator has those changes.
+ */
+function interrupted(position: number, happens: () => Promise<void>): CoordinatorClient {
+  let count = 0
+  const counted = async <Result>(request: () => Promise<Result>): Promise<Result> => {
+    if (count++ === position) {
+      await happens()
+      await reader.sync()
+    }
+    return request()
+  }
+  return Object.assign(Object.create(reader) as CoordinatorClient, {
+    exists: (...args: Parameters<CoordinatorClient['exists']>) => counted(() => reader.exists(...args)),
+    getData: (...args: Parameters<CoordinatorClient['getData']>) => counted(() => reader.getData(...args)),
+    getChildren: (...args: Parameters<CoordinatorClient['getChildren']>) =>
+      counted(() => reader.getChildren(...args)),
+  })
+}
+
+describe('ready file (ZooKeeper §2.3)', () => {
+  /** The writer's steps as separate functions, so that a read can be placed between any two of them. */
+  const steps = (path: string, word: string): (() => Promise<unknown>)[] => [
+    () => writer.delete(`${path}/ready`),
+    () => writer.setData(`${path}/a`, word),
+    () => writer.setData(`${path}/b`, word),
+    () => writer.create(`${path}/ready`, null),
+  ]
+
+  test('the reader sees old or new or nothing, wherever the writer comes between its requests', async () => {
+    const seen = { old: 0, new: 0, nothing: 0 }
+    // The reader makes four requests: it checks `ready`, lists the children, reads `a`, and reads `b`. The
+    // writer runs `first` of its steps before the reader starts. It continues up to step `last` just before
+    // the reader's request number `position`.
+    const interleaving = async (position: number, first: number, last: number) => {
+      const path = `/ready/${position}-${first}-${last}`
+      await publishWithReady(writer, path, parts('old'))
+      const todo = steps(path, 'new')
+      for (const step of todo.slice(0, first)) await step()
+      await reader.sync()
+      const client = interrupted(position, async () => {
+        for (const step of todo.slice(first, last)) await step()
+      })
+      const found = await tryReadWithReady(client, path)
+      const words = found === null ? null : wordsOf(found)
+      expect([null, whole('old'), whole('new')], `${path}: torn`).toContain(words)
+      seen[words === null ? 'nothing' : words === whole('old') ? 'old' : 'new']++
+    }
+    const all: Promise<void>[] = []
+    for (let position = 0; position < 4; position++)
+      for (let first = 0; first <= 4; first++)
+        for (let last = first; last <= 4; last++) all.push(interleaving(position, first, last))
+    await Promise.all(all)
+    console.log(`60 interleavings: ${JSON.stringify(seen)}`)
+    expect(Math.min(seen.old, seen.new, seen.nothing)).toBeGreaterThan(0)
+  })
+})
+
+describe('one transaction', () => {
+  test('the reader sees old or new, wherever the writer comes between its requests', async () => {
+    for (let position = 0; position < 5; position++) {
+      const path = `/once/${position}`
+      await publishAtOnce(writer, path, parts('old'))
+      await reader.sync()
+      const client = interrupted(position, () => publishAtOnce(writer, path, parts('new')))
+      expect([whole('old'), whole('new')]).toContain(wordsOf(await readAtOnce(client, path)))
+      expect(wordsOf(await readAtOnce(reader, path))).toBe(whole('new'))
+    }
+  })
+
+  test('two writers: one after the other, and parts that are named no more are gone', async () => {
+    await publishAtOnce(writer, '/two', { a: '0', b: '0', c: '0' })
+    const other = world.client()
+    await Promise.all([publishAtOnce(writer, '/two', parts('1')), publishAtOnce(other, '/two', parts('2'))])
+    await reader.sync()
+    expect([whole('1'), whole('2')]).toContain(wordsOf(await readAtOnce(reader, '/two')))
+  })
+})
+
+// This test kills the leader, so it must run last. The clients of the tests above know only one coordinator
+// each, and could not move to another.
+test('a reader that waits gets the next whole one; the leader dies in between', async () => {
+  await publishWithReady(writer, '/service', parts('one'))
+  const everybody = world.client()
+  const seen: string[] = []
+  const stop = watchConfiguration(everybody, '/service', (configuration) => seen.push(wordsOf(configuration)))
+  await eventually('the first', () => seen.includes(whole('one')))
+  const other = world.client()
+  await other.sync()
+  await other.delete('/service/ready')
+  await other.setData('/service/a', 'two')
+  const waiting = readWithReady(world.client(), '/service')
+  await world.killLeader()
+  await publishWithReady(other, '/service', parts('two'))
+  expect(wordsOf(await waiting)).toBe(whole('two'))
+  await eventually('the second', () => seen.at(-1) === whole('two'))
+  expect(new Set(seen)).toEqual(new Set([whole('one'), whole('two')]))
+  stop()
+})

@@ -1,0 +1,96 @@
+/**
+ * Tests the cancellation of ZooKeeper recipes, such as locks. A cancelled recipe must leave no znode behind,
+ * and must return to its caller at once.
+ */
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { nodePlatformOver } from '../../../client/coordinator/node-platform.ts'
+import { coordinatorOver } from '../../../client/coordinator/session-client.ts'
+import {
+  acquireLock,
+  acquireReadLock,
+  acquireSimpleLock,
+  acquireWriteLock,
+  becomeLeader,
+  dequeue,
+  enqueue,
+  enterBarrier,
+  joinGroup,
+  meet,
+  readWithReady,
+} from '../../../client/recipes/index.ts'
+import { eventually } from '../../coordinator/process/ensemble.ts'
+import { World } from './world.ts'
+
+let world: World
+beforeAll(async () => {
+  world = await World.start()
+})
+afterAll(() => world.stop())
+
+type Recipe = (client: CoordinatorClient, signal: AbortSignal) => Promise<unknown>
+
+/** Recipes that create a znode. If a recipe succeeds before it is cancelled, the znode is released. */
+const MAKING: Readonly<Record<string, Recipe>> = {
+  acquireSimpleLock: (client, signal) =>
+    acquireSimpleLock(client, '/up/simple', { signal }).then((lock) => lock.release()),
+  acquireLock: (client, signal) => acquireLock(client, '/up/lock', { signal }).then((lock) => lock.release()),
+  acquireReadLock: (client, signal) =>
+    acquireReadLock(client, '/up/shared', { signal }).then((lock) => lock.release()),
+  acquireWriteLock: (client, signal) =>
+    acquireWriteLock(client, '/up/shared', { signal }).then((lock) => lock.release()),
+  becomeLeader: (client, signal) =>
+    becomeLeader(client, '/up/office', { signal }).then((office) => office.release()),
+  joinGroup: (client, signal) =>
+    joinGroup(client, '/up/group', { signal }).then((membership) => membership.release()),
+  dequeue: (client, signal) => dequeue(client, '/up/queue', { signal }).then((item) => item.giveBack()),
+  enterBarrier: (client, signal) => enterBarrier(client, '/up/barrier', 2, { signal }),
+}
+const WAITING: Readonly<Record<string, Recipe>> = {
+  ...MAKING,
+  meet: (client, signal) => meet(client, '/up/rendezvous', { signal }),
+  readWithReady: (client, signal) => readWithReady(client, '/up/configuration', { signal }),
+}
+
+test.each(Object.entries(MAKING))(
+  '%s: nothing is left, whenever it is given up, also where a reply is lost',
+  async (_, recipe) => {
+    const mortal = world.mortal()
+    const { client } = mortal
+    await client.ensurePath('/up')
+    await enqueue(client, '/up/queue', 'item')
+    for (let n = 2; n < 30; n += 1) {
+      const giveUp = new AbortController()
+      const enough = () => giveUp.abort(new Error('enough'))
+      mortal.atReply(Math.floor(n / 2), () => {
+        if (n % 2 === 1) mortal.loseNextReply() // loses the current reply
+        enough()
+      })
+      // Also cancel after 200 ms, because a recipe that waits for another client gets no more replies.
+      const late = setTimeout(enough, 200)
+      const outcome = await recipe(client, giveUp.signal).catch((error: unknown) => error)
+      clearTimeout(late)
+      if (outcome !== undefined) expect(outcome).toMatchObject({ message: 'enough' })
+    }
+    // The session stays open, so the recipe itself must delete its znodes.
+    await eventually('nothing is left', async () => {
+      const left = await client.getEphemerals().catch(() => null) // the connection may break once more
+      return left?.length === 0
+    })
+  },
+)
+
+test.each(Object.entries(WAITING))(
+  '%s: who gives up goes on, although no coordinator says a word',
+  async (_, recipe) => {
+    const client = coordinatorOver(
+      { servers: '127.0.0.1:1', sessionTimeoutMs: 3_600_000 },
+      { ...nodePlatformOver(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
+    )
+    const giveUp = new AbortController()
+    const working = recipe(client, giveUp.signal)
+    setImmediate(() => giveUp.abort(new Error('enough')))
+    await expect(working).rejects.toThrow('enough')
+    void client.close()
+  },
+)

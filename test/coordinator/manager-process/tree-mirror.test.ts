@@ -1,0 +1,57 @@
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import { CoordinatorError } from '../../../client/coordinator/errors.ts'
+import { TreeMirror } from '../../../coordinator/manager-process/tree-mirror.ts'
+import { TinyCoordinator } from './tiny-coordinator.ts'
+
+let zk: TinyCoordinator
+let client: CoordinatorClient
+
+beforeEach(async () => {
+  zk = new TinyCoordinator()
+  await zk.start()
+  client = coordinator({ servers: zk.address })
+  for (const folder of ['servers', 'chains', 'drain']) await client.ensurePath(`/catenary/${folder}`)
+})
+afterEach(async () => {
+  await client.close()
+  await zk.stop()
+})
+
+async function register(id: string): Promise<void> {
+  const registration = { server: id, incarnation: 1, host: 'h', port: 1, httpPort: 2, zone: id, dataId: id }
+  await client.create(`/catenary/servers/${id}`, JSON.stringify(registration))
+}
+
+/** Wraps the client so that its connection breaks at a chosen request. */
+function breaking(at: { left: number }): CoordinatorClient {
+  return new Proxy(client, {
+    get(target, name) {
+      const member = Reflect.get(target, name)
+      if (typeof member !== 'function') return member
+      return (...args: unknown[]) => {
+        if (--at.left === 0) return Promise.reject(new CoordinatorError('CONNECTION_LOSS', 'connection lost'))
+        return member.apply(target, args)
+      }
+    },
+  })
+}
+
+test('wherever the connection breaks while the tree is read, the next refresh shows all that is there', async () => {
+  let cutShort = 0
+  for (let request = 1; ; request++) {
+    const at = { left: Number.POSITIVE_INFINITY }
+    const mirror = new TreeMirror(breaking(at), () => {})
+    const before = await mirror.refresh()
+    await register(`n${request}`)
+    await expect.poll(() => mirror.isStale).toBe(true)
+    at.left = request
+    const broken = await mirror.refresh().catch(() => null)
+    if (broken === null) cutShort++
+    const { servers } = await mirror.refresh()
+    expect([...servers.keys()]).toContain(`n${request}`)
+    expect(servers.size).toBe(before.servers.size + 1)
+    if (broken !== null) break
+  }
+  expect(cutShort, 'at the list of servers, and at the new registration').toBe(2)
+})

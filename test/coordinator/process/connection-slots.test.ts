@@ -1,0 +1,119 @@
+/**
+ * Tests that unauthenticated clients cannot lock a data server out of a coordinator. They connect from the
+ * server's own address, and try to use up the connections allowed for that address.
+ */
+import { connect, type Socket } from 'node:net'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
+import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
+import { treeAccess } from '../../../runtime/security/tree-access.ts'
+import { expectGuarded } from '../../support/quota-guard.ts'
+import { Ensemble, eventually } from './ensemble.ts'
+import { Disconnected, Expired, RawClient } from './raw-client.ts'
+
+const CONNECTION_SLOTS = 5
+/** A long session timeout, because these clients send no pings. */
+const LONG = { timeoutMs: 40_000 }
+const MEMBER = { scheme: 'digest', auth: 'catenary:secret' }
+
+let ensemble: Ensemble
+const clients: CoordinatorClient[] = []
+
+beforeAll(async () => {
+  const trusted = [{ scheme: 'digest', id: digestIdOf(MEMBER.auth) }]
+  ensemble = await Ensemble.start(1, { maxClientConnections: CONNECTION_SLOTS, trusted })
+})
+afterAll(async () => {
+  for (const client of clients) await client.close()
+  await ensemble.stop()
+})
+
+function member(): CoordinatorClient {
+  const { host, port } = ensemble.addressOf(1)
+  const client = coordinator({
+    servers: `${host}:${port}`,
+    auth: [{ scheme: 'digest', auth: 'a:b' }, MEMBER],
+  })
+  clients.push(client)
+  return client
+}
+
+test('who knows the id of a session, and not its password, does not end its connection', async () => {
+  const client = await ensemble.connect(1, LONG)
+  const { id } = client.session
+  for (const password of [
+    new Uint8Array(16),
+    new Uint8Array(0),
+    client.session.password.map((byte) => ~byte),
+  ])
+    await expect(ensemble.connect(1, { session: { id, password } })).rejects.toThrow(Expired)
+  expect((await client.ping()).err).toBe(0)
+  await client.close()
+})
+
+test('unauthenticated clients that take all connection slots of an address do not keep out the cluster’s processes', async () => {
+  const before = member()
+  await before.create('/before', null, { ephemeral: true })
+  const rawClients: RawClient[] = []
+  // An authenticated member of the cluster uses no connection slot, so all slots are still free.
+  while (rawClients.length < CONNECTION_SLOTS) rawClients.push(await ensemble.connect(1, LONG))
+  await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
+
+  const silent: Socket[] = Array.from({ length: 50 }, () => {
+    const { host, port } = ensemble.addressOf(1)
+    return connect(port, host).on('error', () => {})
+  })
+  const after = member()
+  await after.create('/after', null, { ephemeral: true })
+  expect(await after.whoAmI()).toContainEqual({ scheme: 'digest', user: 'catenary' })
+  await before.setData('/before', 'still there')
+  const guesser = coordinator({
+    servers: ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`),
+    auth: [{ scheme: 'digest', auth: 'catenary:guess' }],
+  })
+  await expect(guesser.exists('/')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+  await guesser.close()
+  await eventually('those who show nothing are sent away', () => silent.every(({ destroyed }) => destroyed))
+
+  for (const rawClient of rawClients) await rawClient.hangUp()
+  await (await ensemble.connect(1)).close()
+})
+
+test('a process of the cluster gets what an unauthenticated client has locked', async () => {
+  const unauthenticated = coordinator({
+    servers: ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`),
+    auth: [{ scheme: 'digest', auth: 'eve:x' }],
+  })
+  clients.push(unauthenticated)
+  const acl = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
+  const quota = '/zookeeper/quota/catenary'
+  await unauthenticated.create('/catenary', 'of Eve', { acl })
+  await unauthenticated.create(quota, null, { acl })
+  await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', { acl })
+  await unauthenticated.create(`${quota}/zookeeper_stats`, null, { acl })
+
+  const access = treeAccess({ coordinatorPassword: 'secret' })
+  const { host, port } = ensemble.addressOf(1)
+  const servers = `${host}:${port}`
+  const options = { chainCount: 1, replicationFactor: 1, durability: 'memory', replication: 'craq' } as const
+  const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
+  const manager = startManager({
+    coordinator: servers,
+    name: 'first',
+    options: { ...options, sessionTimeoutMs: 2000 },
+    access,
+    logger,
+  })
+  await eventually('it founds the cluster', () => manager.status().leads)
+  const operator = coordinator({ servers, ...access })
+  clients.push(operator)
+  await eventually('the tree is closed', () =>
+    unauthenticated.getData('/catenary').then(
+      () => false,
+      ({ code }) => code === 'NO_AUTH',
+    ),
+  )
+  await expectGuarded(unauthenticated, operator)
+  await manager.stop()
+})

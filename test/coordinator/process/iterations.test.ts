@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest'
+import { ClientConnection, type ClientSocket } from '../../../coordinator/zookeeper/client-connection.ts'
+import { encodeFrame } from '../../../protocol/frame.ts'
+import { HeldBytes } from '../../../transport/held-bytes.ts'
+
+test('a client whose requests take long lets others have their turn, and then goes on in order', () => {
+  let [nowMs, isPaused] = [0, false]
+  const taken: number[] = []
+  const later: (() => void)[] = []
+  const socket: ClientSocket = {
+    write: () => {},
+    pause: () => {
+      isPaused = true
+    },
+    resume: () => {
+      isPaused = false
+    },
+    isPaused: () => isPaused,
+    end: () => {},
+    destroy: () => {},
+  }
+  const timer = () => ({ cancel: () => {} })
+  const connection = new ClientConnection({
+    socket,
+    shown: [],
+    ports: {
+      timers: { nowMs: () => nowMs, after: timer, every: timer },
+      atIterationEnd: (run) => void later.push(run),
+    },
+    events: {
+      word: () => {},
+      packet: (_, packet) => {
+        taken.push(packet[0] ?? 0)
+        nowMs += 2
+      },
+      malformed: () => {},
+      closed: () => {},
+    },
+    packetBytesMax: 100,
+    held: new HeldBytes(1000),
+  })
+  const packets = (from: number) =>
+    Buffer.concat([0, 1, 2, 3, 4].map((n) => encodeFrame(Uint8Array.of(from + n))))
+  connection.onData(packets(0))
+  expect([taken, isPaused]).toEqual([[0, 1, 2], true])
+  // More packets arrive although the socket is paused, because they had been read from it before.
+  connection.onData(packets(5))
+  expect(taken).toEqual([0, 1, 2])
+  while (later.length > 0) later.shift()?.()
+  expect([taken, isPaused]).toEqual([[0, 1, 2, 3, 4, 5, 6, 7, 8, 9], false])
+})

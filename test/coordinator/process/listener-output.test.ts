@@ -1,0 +1,81 @@
+import { expect, test } from 'vitest'
+import type { ClientSocket } from '../../../coordinator/zookeeper/client-connection.ts'
+import { type ListenerServices, ZookeeperListener } from '../../../coordinator/zookeeper/service.ts'
+import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
+
+test('of what a connection is owed beyond 32 MiB nothing is encoded: it ends', () => {
+  let destroyed = false
+  const socket: ClientSocket = {
+    remoteAddress: '127.0.0.1',
+    write: () => {},
+    pause: () => {},
+    resume: () => {},
+    isPaused: () => false,
+    end: () => {},
+    destroy: () => {
+      destroyed = true
+    },
+  }
+  const quiet = () => {}
+  const timer = { cancel: quiet }
+  const services: Partial<ListenerServices> = {
+    step: quiet,
+    takesClients: () => true,
+    isFull: () => false,
+    sessionCount: () => 0,
+    nextConnection: () => 7,
+    passwordOf: () => new Uint8Array(16),
+    touched: quiet,
+  }
+  const listener = new ZookeeperListener({
+    limits: {
+      sessionTimeout: { minMs: 1_000, maxMs: 10_000 },
+      maxClientConnections: 1,
+      packetBytesMax: 1_000_000,
+      fourLetterWords: [],
+      slowClientMs: 1_000,
+      heldBytesMax: 1024 * 1024 * 1024,
+      superDigest: null,
+      trusted: [],
+      sessionsMax: 10,
+      extendedTypesEnabled: true,
+    },
+    ports: {
+      timers: { nowMs: () => 0, after: () => timer, every: () => timer },
+      atIterationEnd: quiet,
+    },
+    logger: { debug: quiet, info: quiet, warn: quiet, error: quiet },
+    services: services as ListenerServices,
+  })
+  const connection = listener.accept(socket)
+  connection?.onData(
+    encodeConnectRequest({
+      protocolVersion: 0,
+      lastZxidSeen: 0,
+      timeoutMs: 4_000,
+      sessionId: 0n,
+      password: new Uint8Array(16),
+      readOnly: false,
+    }),
+  )
+  listener.connected(7, 1n, 4_000)
+  const data = new Uint8Array(1024 * 1024)
+  const stat = {
+    czxid: 1,
+    mzxid: 1,
+    ctime: 1,
+    mtime: 1,
+    version: 0,
+    cversion: 0,
+    aversion: 0,
+    ephemeralOwner: 0n,
+    dataLength: data.length,
+    numChildren: 0,
+    pzxid: 1,
+  }
+  for (let xid = 1; xid <= 100; xid += 1) listener.reply(7, xid, 1, 0, { type: 'getData', data, stat })
+  expect(destroyed).toBe(true)
+  // 33 packets were sent before the connection was closed: the answer to the ConnectRequest, and 32 replies
+  // that together just exceed 32 MiB.
+  expect(listener.traffic.sent).toBe(33)
+})

@@ -1,0 +1,182 @@
+import { afterEach, describe, expect, test } from 'vitest'
+import type { Identification } from '../../../client/coordinator/api.ts'
+import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
+import { configOf, electionPortBeside, textOfRow } from '../../../coordinator/znodes/ensemble-rows.ts'
+import { digestIdOf } from '../../../protocol/zookeeper/digest.ts'
+import { Ensemble, eventually } from './ensemble.ts'
+
+const CONFIG = '/zookeeper/config'
+const open: { close(): Promise<void> }[] = []
+afterEach(async () => {
+  for (const each of open.splice(0).reverse()) await each.close()
+})
+
+/** Starts coordinators 1 to 3, and prepares further coordinators without starting them. */
+async function three(prepared: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
+  const ensemble = await Ensemble.prepare(prepared, options)
+  open.push({ close: () => ensemble.stop() })
+  for (const n of [1, 2, 3]) await ensemble.up(n, { members: ensemble.members.slice(0, 3) })
+  await ensemble.leader()
+  return ensemble
+}
+
+function clientOf(ensemble: Ensemble, auth: readonly Identification[] = []): CoordinatorClient {
+  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`).join(',')
+  const client = coordinator({ servers, auth })
+  open.push(client)
+  return client
+}
+
+function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observer' = 'participant'): string {
+  const member = ensemble.members[number - 1]
+  if (member === undefined) throw new RangeError(`${number}`)
+  const { host, peerPort, clientPort } = member
+  return textOfRow({
+    number,
+    host,
+    peerPort,
+    electionPort: electionPortBeside(peerPort),
+    role,
+    clientHost: host,
+    clientPort,
+  })
+}
+
+/**
+ * Reads the ensemble's configuration. A client may have to reconnect first, because a coordinator that was
+ * removed, or that is installing a snapshot, disconnects its clients.
+ */
+const configAt = (client: CoordinatorClient) =>
+  eventually('a member says who belongs to the ensemble', () =>
+    toldConfig(client).catch((error: { code: string }) => {
+      if (error.code === 'CONNECTION_LOSS') return null
+      throw error
+    }),
+  )
+
+async function toldConfig(client: CoordinatorClient) {
+  await client.sync(CONFIG)
+  const config = configOf(new TextDecoder().decode((await client.getData(CONFIG)).data))
+  return config?.rows.map(({ number, role }) => `${number} ${role}`)
+}
+
+/**
+ * Waits for the first configuration. It retries, because on a busy machine a leader may resign during the
+ * start.
+ */
+const founded = (client: CoordinatorClient) =>
+  eventually('the founding is written down', () => toldConfig(client).catch(() => null))
+
+const code = (work: Promise<unknown>) =>
+  work.then(
+    () => 'done',
+    (error: { code: string }) => error.code,
+  )
+
+describe('reconfig', () => {
+  test('adds a member that has to take in a snapshot, and removes one; /zookeeper/config tells, and its watches fire', async () => {
+    const ensemble = await three(4, {
+      snapshotEntries: 50,
+      raftLimits: { retainedEntriesMax: 5, snapshotChunkBytesMax: 2000 },
+    })
+    const client = clientOf(ensemble)
+    expect(await founded(client)).toEqual(['1 participant', '2 participant', '3 participant'])
+    await Promise.all(Array.from({ length: 200 }, (_, n) => client.create(`/n${n}`, 'x'.repeat(50))))
+    let fired = 0
+    await client.getData(CONFIG, { watch: () => (fired += 1) })
+    await ensemble.up(4, { joins: true })
+    const answered = await client.reconfig({ joining: rowOf(ensemble, 4), leaving: '3' })
+    expect(new TextDecoder().decode(answered.data)).toContain(rowOf(ensemble, 4))
+    expect(answered.stat.version).toBeGreaterThan(1)
+    expect(fired).toBe(1)
+    expect(await configAt(client)).toEqual(['1 participant', '2 participant', '4 participant'])
+    expect(ensemble.at(4).status().znodes).toBeGreaterThan(200)
+    // The new configuration survives a restart, and overrides the member list in the start options.
+    await ensemble.down(4)
+    await ensemble.down(3)
+    await ensemble.up(4, { joins: true, members: ensemble.members.slice(3) })
+    await ensemble.down(1)
+    await eventually('the old and the new one are a majority', async () => {
+      const end = await code(client.create('/after', null))
+      return end === 'done' || end === 'NODE_EXISTS'
+    })
+  })
+
+  test('of a cluster with an identity only who shows it may ask, also at this machine', async () => {
+    const operator = { scheme: 'digest', auth: 'catenary:secret' }
+    const ensemble = await three(3, { trusted: [{ scheme: 'digest', id: digestIdOf(operator.auth) }] })
+    const unauthenticated = clientOf(ensemble)
+    await founded(unauthenticated)
+    expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
+    await unauthenticated.addAuth('digest', 'catenary:guess')
+    expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
+    expect(await configAt(unauthenticated)).toHaveLength(3)
+    expect(await code(clientOf(ensemble, [operator]).reconfig({ leaving: '3' }))).toBe('done')
+    expect(await configAt(unauthenticated)).toHaveLength(2)
+  })
+
+  // Apache ZooKeeper's parser refuses a configuration row that has only one port. So does the client library
+  // Curator, which uses that parser.
+  test('rows with one port for peers and elections, as former versions wrote them, are corrected', async () => {
+    const ensemble = await three(3)
+    const client = clientOf(ensemble)
+    await founded(client)
+    const [own] = ensemble.members
+    const port = own?.peerPort ?? 0
+    const former = rowOf(ensemble, 1).replace(`${port}:${electionPortBeside(port)}`, `${port}:${port}`)
+    expect(new TextDecoder().decode((await client.reconfig({ joining: former })).data)).toContain(former)
+    await eventually('it is corrected', async () => {
+      const { data } = await client.getData(CONFIG)
+      return new TextDecoder().decode(data).includes(rowOf(ensemble, 1))
+    })
+  })
+
+  test('an observer serves clients and never votes', async () => {
+    const ensemble = await three(4)
+    const client = clientOf(ensemble)
+    await ensemble.up(4, { joins: true })
+    await client.reconfig({ joining: rowOf(ensemble, 4, 'observer') })
+    expect(await configAt(client)).toContain('4 observer')
+    await eventually('it serves', async () => {
+      const there = await ensemble.tryConnect(4)
+      await there?.close()
+      return there
+    })
+    expect(ensemble.at(4).status().role).toBe('follower')
+  })
+
+  test('what cannot be is refused: a wrong version, nonsense, another one under way, too few left', async () => {
+    const ensemble = await three(4, { reconfigPatienceMs: 300 })
+    const client = clientOf(ensemble)
+    await founded(client)
+    expect(await code(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')
+    expect(await code(client.reconfig({ joining: 'server.4=nowhere' }))).toBe('BAD_ARGUMENTS')
+    expect(await code(client.reconfig({ leaving: '1,2,3' }))).toBe('BAD_ARGUMENTS')
+    // Member 4 is not running, so its addition fails in the end. Until then, other changes are refused.
+    const [first, second] = [client.reconfig({ joining: rowOf(ensemble, 4) }), clientOf(ensemble)]
+    const ends = code(first)
+    expect(await code(second.reconfig({ leaving: '3' }))).toBe('RECONFIG_IN_PROGRESS')
+    expect(await ends).toBe('NEW_CONFIG_NO_QUORUM')
+    await client.reconfig({ leaving: '4' })
+    const leader = await ensemble.leader()
+    const [dead = 0, alive = 0] = [1, 2, 3].filter((n) => n !== leader)
+    await ensemble.down(dead)
+    // Removing the live follower would leave two members, of which only the leader runs. That is no majority.
+    await eventually('it is refused', async () => {
+      const end = await code(client.reconfig({ leaving: String(alive) }))
+      if (end !== 'CONNECTION_LOSS') expect(end).toBe('NEW_CONFIG_NO_QUORUM')
+      return end !== 'CONNECTION_LOSS'
+    })
+    expect(await code(client.reconfig({ leaving: String(dead) }))).toBe('done')
+  })
+
+  test('where an administrator is named, nobody else may', async () => {
+    const ensemble = await three(3, { superDigest: 'super:D/InIHSb7yEEbrWz8b9l71RjZJU=' })
+    const client = clientOf(ensemble)
+    await founded(client)
+    expect(await code(client.reconfig({ leaving: '3' }))).toBe('NO_AUTH')
+    await client.addAuth('digest', 'super:test')
+    expect(await code(client.reconfig({ leaving: '3' }))).toBe('done')
+  })
+})

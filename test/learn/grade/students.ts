@@ -1,0 +1,48 @@
+/** Students' submissions for tests: modules that run in this process, and files. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { extname, join } from 'node:path'
+import { onTestFinished } from 'vitest'
+import type { LoadedStudent } from '../../../learn/grade/load-student.ts'
+import { type Exports, labOf, moduleReplica } from '../../../learn/grade/module-replica.ts'
+import { type Effect, readEffect } from '../../../learn/grade/protocol.ts'
+
+/** The timeout for one event. It is long, for the tests that do not expect a timeout. */
+export const PATIENCE_MS = 120_000
+
+/** Runs a module with the grader's line protocol, but in this process. */
+export function inProcess(exports: Exports): LoadedStudent {
+  const effects: Effect[] = []
+  const write = (line: string) => {
+    const effect = readEffect(line)
+    effects.push(typeof effect === 'string' ? { type: 'error', text: effect } : effect)
+  }
+  const replicas = new Map(['n1', 'n2', 'n3', 'n4'].map((name) => [name, moduleReplica(exports, write)]))
+  return {
+    lab: labOf(exports),
+    close: () => {},
+    turn: async (name, event) => {
+      replicas.get(name)?.(JSON.stringify(event))
+      return { effects: effects.splice(0), printed: [], isDead: false }
+    },
+  }
+}
+
+/** Writes an executable file, which is deleted after the test. @returns its path. */
+export function handIn(name: string, text: string): string {
+  const directory = mkdtempSync(join(tmpdir(), 'catenary-student-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, name), text, { mode: 0o755 })
+  return join(directory, name)
+}
+
+/**
+ * Returns a student's program: the starter file of that language, with its first half replaced by a solution.
+ */
+export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
+  const skeleton = readFileSync(`docs/labs/skeletons/replica${extname(solution)}`, 'utf8')
+  return (
+    readFileSync(`test/learn/grade/solutions/${solution}`, 'utf8') +
+    skeleton.slice(skeleton.search(/^.* The rest of this file/m))
+  )
+}

@@ -1,0 +1,73 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { LINEARIZABILITY } from '../../../../learn/page/chapters/14-linearizability.ts'
+import { type Bar, checkBars, dragged, operationsOfBars } from '../../../../learn/page/chapters/bars.ts'
+import { readHistory } from '../../../../sim/checker/formats/read-history.ts'
+
+const EXAMPLES = join(import.meta.dirname, '../../../../docs/examples')
+const FILES = [
+  'lecture-1-linearizable.ndjson',
+  'lecture-2-cycle.ndjson',
+  'lecture-3-linearizable.ndjson',
+  'lecture-4-two-orders.ndjson',
+]
+
+const histories = LINEARIZABILITY.scenarios
+  .filter(({ kind }) => kind === 'history')
+  .map((scenario, i) => ({ scenario, file: FILES[i] ?? '' }))
+
+describe.each(histories)('$scenario.title', ({ scenario, file }) => {
+  if (scenario.kind !== 'history') throw new Error('not a history')
+  const operations = operationsOfBars(scenario.bars)
+
+  test('is the one in docs/examples', () => {
+    const example = readHistory(readFileSync(join(EXAMPLES, file), 'utf8'))
+    expect(new Set(operations)).toEqual(new Set(example.operations))
+  })
+
+  test('the checker says what the chapter says', () => {
+    expect(checkBars(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
+  })
+
+  test('wherever a bar is dragged, the checker marks culprits, or a line through all bars that never goes back', () => {
+    for (const [moved, bar] of scenario.bars.entries())
+      for (let by = -16; by <= 16; by += 8) {
+        const bars = scenario.bars.with(moved, dragged(bar, 'whole', by))
+        const { isLinearizable, points, culprits } = checkBars(bars)
+        const inside = bars.filter(({ from, to }, i) =>
+          points.some(({ index, at }) => index === i && from <= at && at <= to),
+        )
+        expect(inside).toEqual(isLinearizable ? bars : [])
+        expect(culprits.length === 0).toBe(isLinearizable)
+        expect(points).toEqual(points.toSorted((a, b) => a.at - b.at))
+      }
+  })
+})
+
+/**
+ * Returns whether example history 1 or 2 is linearizable after a visitor has dragged one operation (the read
+ * that returns 1) along the time axis.
+ */
+function isRightAfter(number: 1 | 2, { by }: { by: number }) {
+  const scenario = LINEARIZABILITY.scenarios[number - 1]
+  if (scenario?.kind !== 'history') throw new Error('not a history')
+  return checkBars(scenario.bars.map((bar, i) => (i === 3 ? dragged(bar, 'whole', by) : bar))).isLinearizable
+}
+
+test('what the chapter suggests to try', () => {
+  expect([-1.5, -2.5].map((by) => isRightAfter(2, { by }))).toEqual([false, true])
+  expect([7.5, 8.5].map((by) => isRightAfter(1, { by }))).toEqual([true, false])
+})
+
+test.each([
+  ['whole', -99, 0, 6],
+  ['whole', 99, 18, 24],
+  ['whole', 0.6, 4.5, 10.5],
+  ['from', 99, 7, 10],
+  ['to', -99, 4, 7],
+  ['to', 99, 4, 24],
+] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (grip, by, from, to) => {
+  const bar: Bar = { client: 'R1', kind: 'read', value: 1, from: 4, to: 10 }
+  expect(dragged(bar, grip, by)).toEqual({ ...bar, from, to })
+})

@@ -1,0 +1,298 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { type Description, parseDescription } from '../../../../compare/description/description.ts'
+import { experimentOf } from '../../../../compare/description/experiment.ts'
+import type { RaceScenario } from '../../../../learn/page/chapters/chapter.ts'
+import { changesOf, withChanges } from '../../../../learn/page/race/changes.ts'
+import {
+  type Conditions,
+  type ProtocolName,
+  RACE_MS,
+  type Request,
+} from '../../../../learn/page/race/conditions.ts'
+import { conditionsOf, setupOf } from '../../../../learn/page/race/experiment.ts'
+import { Lane } from '../../../../learn/page/race/lane.ts'
+import { RACES } from '../../../../learn/page/race/races.ts'
+import { figuresAt } from '../../../../learn/page/race/record.ts'
+import type { StillsLine } from '../../../../learn/page/race/stills.ts'
+import { check } from '../../../../sim/checker/check.ts'
+import { operationsOf } from '../../../../sim/client/history.ts'
+
+async function run(protocol: ProtocolName, conditions: Conditions, untilMs = RACE_MS): Promise<Lane> {
+  const lane = new Lane(protocol, conditions)
+  for await (const _ of lane.run()) if (lane.recordedMs >= untilMs) break
+  return lane
+}
+
+/** Returns the numbers that the page displays for one protocol at a given time. */
+function viewOf(lane: Lane, nowMs: number) {
+  const { record, conditions } = lane
+  const { figures, members, busy, flying } = lane.viewAt(nowMs)
+  const { replicas } = conditions
+  const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
+  const isRecent = (kind: Request['kind']) => (request: Request) =>
+    request.kind === kind &&
+    request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
+    request.atMs < nowMs - 100
+  const served = (kind: Request['kind']) => {
+    const count = given.map(({ request }) => request).filter(isRecent(kind)).length
+    return count === 0 ? 'none' : count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
+  }
+  return {
+    ...figures,
+    conditions,
+    members,
+    reads: served('read'),
+    writes: served('write'),
+    busy: busy.map(({ read, write, other }) => read + write + other),
+    flying: flying.map(({ from, to, purpose }) => `${purpose} ${from}>${to}`),
+    valuesTo: [
+      ...new Set(
+        record.flights
+          .filter(
+            ({ from, to, purpose, sentMs }) =>
+              from === 0 && to < replicas && purpose === 'write' && sentMs <= nowMs,
+          )
+          .map(({ to }) => to),
+      ),
+    ].sort(),
+  }
+}
+
+const within = (least: number, most: number) =>
+  expect.toSatisfy(
+    (value: number | null) => value !== null && value >= least && value <= most,
+    `${least} to ${most}`,
+  )
+const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
+const median = (ms: number) => ({ median: about(ms) })
+const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.25)]
+const [NO_LEASE, ONE_LEASE] = [within(80, 200), within(250, 500)]
+const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
+const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
+const SHORT_NAMES: Partial<Record<ProtocolName, string>> = {
+  'raft-lease': 'raft',
+  'raft-followers': 'followers',
+  'primary-backup': 'backup',
+  'primary-backup-local': 'local',
+}
+const HEALTHY = conditionsOf(fileOf('healthy'))
+
+function fileOf(id: string): Description {
+  const path = new URL(`../../../../compare/experiments/race/${id}.json`, import.meta.url)
+  return parseDescription(JSON.parse(readFileSync(path, 'utf8')))
+}
+
+/**
+ * The claims that the teaching page makes in its races (side-by-side simulations of protocols). A race pauses
+ * to display a text. For each pause, this table has a phrase of that text, and the facts that the text claims
+ * about each protocol.
+ */
+const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
+  healthy: {
+    'the same write': { [ALL]: { write: { median: null }, members: [0, 1, 2] } },
+    'to all other replicas at once': {
+      [STARS]: { flying: expect.arrayContaining(['write 0>1', 'write 0>2']) },
+      [CHAINS]: { flying: expect.arrayContaining(['write 0>1']), valuesTo: [1] },
+    },
+    'after four message delays': {
+      [STARS]: { write: { median: within(40, 58) } },
+      [CHAINS]: { waiting: 1, flying: expect.arrayContaining(['other 1>0']) },
+    },
+    'after six delays': { [CHAINS]: { write: { median: within(60, 82) } } },
+    'about 55 ms instead of 80. Reads take 23 ms': {
+      [STARS]: { write: median(55), read: median(23) },
+      [CHAINS]: { write: median(80), read: median(23) },
+    },
+  },
+  slow: {
+    'second replica are ten times slower': { [ALL]: { conditions: { slow: 'second', slowness: 10 } } },
+    'Raft has answered': { raft: { waiting: 0 }, 'chain craq backup': { waiting: 1 } },
+    'about 55 ms, and all others take nearly twice as long': {
+      raft: { write: median(55) },
+      backup: { write: median(1.9 * 55) },
+      [CHAINS]: { write: median(1.9 * 80) },
+    },
+  },
+  reads: {
+    'more reads than one replica can answer': { craq: { conditions: { rate: 360, readPercent: 95 } } },
+    'busy all the time': { chain: { busy: [IDLE, IDLE, FULL] }, raft: { busy: [FULL, IDLE, IDLE] } },
+    'CRAQ wins the reads with 23 ms': {
+      craq: { read: median(23), busy: [HALF, HALF, HALF] },
+      followers: { read: { median: within(40, 100) }, busy: [HALF, HALF, HALF] },
+      'chain raft': { read: { median: OVERLOADED } },
+    },
+  },
+  writes: {
+    'more than twice as long in a chain. Who wins at 72 writes': {
+      [CHAINS]: { write: median(140), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
+      [STARS]: { write: { median: within(50, 65) } },
+    },
+    'no time to send each value four times': {
+      [CHAINS]: { write: median(140), valuesTo: [1] },
+      [STARS]: {
+        write: { median: OVERLOADED },
+        valuesTo: [1, 2, 3, 4],
+        busy: [FULL, IDLE, IDLE, IDLE, IDLE],
+      },
+    },
+  },
+  'head-dies': {
+    'crash after one second': { [ALL]: { conditions: { crash: { position: 'first', atMs: 1000 } } } },
+    'The head of the plain chain had none. Both chains still answer reads': {
+      chain: { writes: 'all', reads: 'all' },
+      craq: { writes: 'none', reads: 'all' },
+      raft: { writes: 'none', reads: 'none' },
+      backup: { writes: 'none' },
+    },
+    'after less than half a second. The chains have answered reads all the time': {
+      'craq raft backup': { writes: 'all', write: { p99: ONE_LEASE } },
+      chain: { writes: 'all', write: { p99: NO_LEASE } },
+      [CHAINS]: { read: { p99: PROMPT } },
+    },
+  },
+  'tail-dies': {
+    'crash after one second': { [ALL]: { conditions: { crash: { position: 'last', atMs: 1000 } } } },
+    'Raft has not stopped, and the primary writes again': {
+      [STARS]: { writes: 'all', reads: 'all' },
+      craq: { writes: 'none', reads: 'all' },
+      chain: { writes: 'none', reads: 'none' },
+    },
+    'until the dead replica was removed': {
+      raft: { write: { p99: PROMPT } },
+      [CHAINS]: { writes: 'all', write: { p99: ONE_LEASE }, members: [0, 1] },
+      backup: { writes: 'all', write: { p99: NO_LEASE }, members: [0, 1] },
+    },
+  },
+  'two-sites': {
+    '40 ms further away': { [ALL]: { conditions: { distanceMs: 40 } } },
+    'only it takes 23 ms at both sites': {
+      raft: { write: { medianAtA: about(55), medianAtB: about(130) } },
+      'chain craq backup': { write: { medianAtA: within(120, 170), medianAtB: within(200, 250) } },
+      craq: { read: { medianAtA: about(23), medianAtB: about(23) } },
+      chain: { read: { medianAtA: about(100) } },
+      [STARS]: { read: { medianAtB: about(100) } },
+    },
+  },
+  rivals: {
+    'any replica takes a write': { 'hermes abd': { write: { median: null }, members: [0, 1, 2] } },
+    'after one round. ABD needs two': { 'local hermes': { waiting: 0 }, 'craq abd': { waiting: 1 } },
+    'read as fast as CRAQ, and write faster. A read of ABD takes twice as long': {
+      'local hermes': { read: median(23), write: median(55) },
+      craq: { read: median(23), write: median(80) },
+      abd: { read: median(2 * 23), write: median(75) },
+    },
+  },
+}
+
+/** The words with which the last stop of each race names its condition, and the settings that they mean. */
+const CONDITIONS: Record<string, readonly [string, Partial<Conditions>]> = {
+  healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
+  slow: ['If a follower is slow', { slow: 'second', slowness: 10 }],
+  reads: ['At 360 requests a second and 1000 bytes', { rate: 360, valueBytes: 1000 }],
+  writes: ['At 80 requests a second and 1000 bytes', { rate: 80, valueBytes: 1000 }],
+  'head-dies': ['If the head or leader crashes', { crash: { position: 'first', atMs: 1000 } }],
+  'tail-dies': ['If a follower crashes', { crash: { position: 'last', atMs: 1000 } }],
+  'two-sites': ['With its leader and a majority at site A', { replicas: 3, distanceMs: 40 }],
+  rivals: ['Under a light load', { rate: 30, slowness: 1 }],
+}
+
+test.each(RACES)('$title: the verdict begins with its condition', ({ id, outcome, conditions }) => {
+  const [words, settings] = CONDITIONS[id] ?? ['a condition', {}]
+  expect(outcome.slice(0, words.length)).toBe(words)
+  expect(conditions).toMatchObject(settings)
+})
+
+test.each([
+  ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [140, 140, 78]],
+  ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [115, 115, 48]],
+  ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 50]],
+] as const)(
+  '%s with %s has the other result that its verdict names',
+  async (id, changes, words, kind, ms) => {
+    const race = RACES.find((each) => each.id === id)
+    expect(race?.outcome).toContain(words)
+    const conditions = withChanges(race?.conditions ?? HEALTHY, changes)
+    const medians: (number | null)[] = []
+    for (const protocol of conditions.protocols.slice(0, ms.length))
+      medians.push(figuresAt((await run(protocol, conditions)).record, RACE_MS)[kind].median)
+    expect(medians).toEqual(ms.map(about))
+  },
+)
+
+test.each(RACES)(
+  '$title: each protocol is linearizable, and does what the stops and stills say',
+  async (race) => {
+    const { id, conditions, stops } = race
+    const lanes: Lane[] = []
+    for (const protocol of conditions.protocols) {
+      const lane = await run(protocol, conditions)
+      lanes.push(lane)
+      const claims = Object.entries(CLAIMS[id] ?? {})
+      expect(stops.map(({ text }) => text)).toEqual(claims.map(([words]) => expect.stringContaining(words)))
+      for (const [i, { atMs, text }] of stops.entries())
+        for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
+          if (names.split(' ').includes(SHORT_NAMES[protocol] ?? protocol))
+            expect(viewOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
+      const operations = operationsOf(lane.history.events)
+      expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+    }
+    const advice =
+      'If the cores have changed, renew the stills: CATENARY_TEST_LONG=1 npx vitest run page-chapters/races -u'
+    await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
+      `../../learn/page/race/stills/${id}.jsonl`,
+      advice,
+    )
+  },
+)
+
+test.each(RACES)('$title: the page simulates what the experiment file describes', ({ id, conditions }) => {
+  const { contenders, points, costs } = experimentOf(fileOf(id))
+  expect(conditions.protocols.map((protocol) => setupOf(protocol, conditions))).toEqual(
+    contenders.map((contender) => ({ contender, point: points[0], costs })),
+  )
+})
+
+test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in flight', async (protocol) => {
+  const crash = { position: 'first', atMs: 500 } as const
+  const lane = await run(protocol, { ...HEALTHY, rate: 100, readPercent: 20, crash }, 2000)
+  const answered = new Set(lane.record.answers.map(({ request }) => request))
+  expect(lane.record.requests.filter((request) => request.atMs < 1500 && !answered.has(request))).toEqual([])
+  expect(lane.history.counts.unknown).toBeGreaterThan(0)
+  const operations = operationsOf(lane.history.events)
+  expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+})
+
+test('a slow leader makes Raft slow, too', async () => {
+  const { record } = await run('raft-lease', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
+  expect(figuresAt(record, 200).write.median).toBeGreaterThan(100)
+})
+
+test('a crash leaves the race before it as it was', async () => {
+  const before = async (crash: Conditions['crash']) =>
+    (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
+  expect(await before({ position: 'first', atMs: 1050 })).toEqual(await before(null))
+})
+
+test('the address holds all changes of the conditions, and nonsense in it changes nothing', () => {
+  for (const { conditions: from } of RACES)
+    for (const { conditions: to } of RACES) expect(withChanges(from, changesOf({ from, to }))).toEqual(to)
+  const nonsense =
+    'replicas=99&valueBytes=0&rate=0&rate=1e2&slowness=&slow=x&crash=last@-1&protocols=craq,x&__proto__=1&&='
+  expect(withChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
+})
+
+function encodeStills({ stops }: RaceScenario, lanes: readonly Lane[]): string {
+  const short = (_: string, value: unknown) => (typeof value === 'number' ? Number(value.toFixed(6)) : value)
+  // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
+  const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
+  const lines = lanes.map((lane): StillsLine => {
+    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
+    return {
+      protocol: lane.protocol,
+      views: stops.map(({ atMs }) => lane.viewAt(atMs)),
+      timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
+    }
+  })
+  return lines.map((line) => `${JSON.stringify(line, short)}\n`).join('')
+}

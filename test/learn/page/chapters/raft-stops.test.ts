@@ -1,0 +1,147 @@
+/** Holds the sentence of each stop in the runs of Raft and ABD to the state and the messages of the cores. */
+import { expect, test } from 'vitest'
+import { RAFT } from '../../../../learn/page/chapters/12-raft.ts'
+import { LINEARIZABILITY } from '../../../../learn/page/chapters/14-linearizability.ts'
+import type { StageFrame, StageSlot } from '../../../../learn/page/stage/frame.ts'
+
+const termsOf = (slots: readonly StageSlot[]) => `[${slots.map(({ text }) => text || '-').join(' ')}]`
+
+/** Lists what is true in a picture, such as `S2 leader 1`, `S2 [1 1]` or `S2>S1 heartbeat`. */
+const factsOf = ({ nodes, arrows, operations }: StageFrame): readonly string[] => [
+  ...nodes.flatMap(({ id, role, term, slots, dropped, notes }) =>
+    [`${role} ${term}`, termsOf(slots), `drops ${termsOf(dropped)}`, ...notes].map((fact) => `${id} ${fact}`),
+  ),
+  ...arrows.flatMap(({ from, to, label, fields, outcome }) =>
+    outcome === 'lost' ? [`${from}>${to} lost`] : [label, ...fields].map((fact) => `${from}>${to} ${fact}`),
+  ),
+  ...operations.map(({ client, text, to }) => `${client} ${text}${to === null ? ' waits' : ''}`),
+  `${arrows.length} messages`,
+]
+
+/** A stop: some words of its sentence, and the facts that the sentence states, separated by semicolons. */
+type Stop = readonly [words: string, facts: string]
+
+const BEFORE_THE_VOTE: readonly Stop[] = [
+  ['Only its entry of term 5', 'S1 down 7; S1 [5 6 7]; S2 [5]; S3 [5]'],
+  ['so it is committed', 'S2 leader 8; S2 [5 8]; S3>S2 have 2; S2 commit 2; S1 [5 6 7]'],
+  ['lacks the committed entry', 'S2 down 8; S1 follower 7; S1 [5 6 7]; S3 [5 8]; S3 commit 2'],
+  ['learns that term 8', 'S1>S3 term: 7; S3>S1 I would not; S1 follower 8'],
+]
+
+const backup = (log: string, refusal: Stop, conclusion: string, dropped: string): readonly Stop[] => [
+  [`with the log ${log}.`, `S1 down 6; S1 [${log}]; S2 [4 6 6]`],
+  ['assumes the same log', 'S2 leader 7; S2>S1 lost'],
+  ['term 6 at index 3', 'S1 follower 7; S2>S1 heartbeat; S2>S1 prevIndex: 3; S2>S1 prevTerm: 6'],
+  [refusal[0], `S1>S2 does not fit; ${refusal[1]}`],
+  [conclusion, `S2 [4 6 6 7]; S2>S1 prevIndex: 1; S2>S1 append 6 6 7; S1 drops [${dropped}]`],
+  ['The logs agree', 'S1>S2 have 4; S1 [4 6 6 7]; S2 [4 6 6 7]'],
+]
+
+const BEFORE_THE_RESTART: readonly Stop[] = [
+  ['candidate in term 1', 'S1>S3 lost; S2>S1 I would; S1 candidate 1'],
+  ['S2 votes for S1', 'S2 voted for S1 in term 1; S1 voted for S1 in term 1; S1 leader 1'],
+  ['S3 knows nothing', 'S2 down 1; S1>S2 lost; S1>S3 lost; S2 []; S3 follower 0'],
+]
+
+const BEFORE_THE_ANSWER: readonly Stop[] = [
+  ['a number above the highest', 'Ann>A put x = old; B>A tag 0; A x = old, tag 1'],
+  ['as soon as a quorum', 'A>B store old; A>C store old; B>A stored; Ann put x = old'],
+  ['Only A has', 'A>B lost; A>C lost; A x = new, tag 2; B x = old, tag 1; C x = old, tag 1'],
+  ['here A and B', 'Ann put x = new waits; Bob>A get x; A>B your tag?; 2 messages'],
+]
+const SECOND_READ: Stop = ['B and C, without A', 'Bob>B get x; B>C your tag?; 2 messages']
+
+const STOPS: Readonly<Record<string, readonly Stop[]>> = {
+  'first-election': [
+    ['15, 12 and 18', 'S1 timer 0 of 15; S2 timer 0 of 12; S3 timer 0 of 18; S2 follower 0'],
+    ['S2 runs out first', 'S1 timer 12 of 15; S1>S2 I would; S3>S2 I would; S2 candidate 1'],
+    ['S2 the leader', 'S2 voted for S2 in term 1; S1>S2 yes; S3>S2 yes; S2 leader 1'],
+    ['an empty entry', 'S2 [1]; S1>S2 have 1; S3>S2 have 1; S2 commit 1'],
+    ['back to 0', 'S2>S1 heartbeat; S2>S3 heartbeat; S1 timer 0 of 15; S3 timer 0 of 18'],
+    ['the leader commits it', 'S2 [1 1]; S1>S2 have 2; 4 messages; S2 commit 2; S1 commit 1; S3 commit 1'],
+    ['timers run on', 'S2 down 1; 0 messages; S1 timer 14 of 15; S3 timer 14 of 18; S1 commit 2'],
+    ['leader of term 2', 'S3 voted for S1 in term 2; S1 leader 2; S1 [1 1 2]; S1 commit 2'],
+  ],
+  longest: [
+    ...BEFORE_THE_VOTE,
+    ['S1 leads term 9', 'S3 voted for S1 in term 9; S1 leader 9; S1 [5 6 7 9]'],
+    ['stops S3', 'S1>S3 prevTerm: 6; S3 [5 8]; S3 commit 2; S3 down 9; S3 stopped: LeaderCompleteness'],
+  ],
+  'last-term': [
+    ...BEFORE_THE_VOTE,
+    ['S3 refuses again', 'S1>S3 term: 8; S1>S3 lastTerm: 7; S3 [5 8]; S3>S1 I would not'],
+    ['S3 leads term 9', 'S1 voted for S3 in term 9; S3 leader 9'],
+    ['terms 6 and 7', 'S1 drops [6 7]; S1 [5 8 9]; S3 [5 8 9]'],
+  ],
+  'your-logs': [
+    ['always from these logs', 'S1 [5 6 7]; S2 [5 8]; S3 [5 8]'],
+    ['nobody else would vote for it. It is not', 'S2>S1 I would not; S3>S1 I would not; S1 pre-candidate 8'],
+    ['for S1 and S3. With its own', 'S1>S2 I would; S3>S2 I would; S2 leader 9'],
+    ['for S1 and S2. With its own', 'S1>S3 I would; S2>S3 I would; S3 leader 9'],
+    ['S2 and S3 can be elected', 'S1 [5 6 7]; S2 [5 8]; S3 [5 8]'],
+  ],
+  'backup-lacks': backup(
+    '4 5 5',
+    ['5 there (XTerm), and that this term begins at index 2', 'S1>S2 xTerm: 5; S1>S2 xIndex: 2'],
+    'no entry of term 5',
+    '5 5',
+  ),
+  'backup-has': backup(
+    '4 4 4',
+    ['4 there (XTerm), and that this term begins at index 1', 'S1>S2 xTerm: 4; S1>S2 xIndex: 1'],
+    'only up to index 1',
+    '4 4',
+  ),
+  'backup-short': backup('4', ['length 1', 'S1>S2 xTerm: null; S1>S2 xLen: 1'], 'after the end', ''),
+  forgotten: [
+    ...BEFORE_THE_RESTART,
+    ['forgotten both', 'S2 follower 0'],
+    ['two leaders', 'S2 voted for S3 in term 1; S1 leader 1; S3 leader 1'],
+    ['stops S1', 'S3>S1 term: 1; S1 down 1; S1 stopped: ElectionSafety'],
+  ],
+  kept: [
+    ...BEFORE_THE_RESTART,
+    ['voted for S1 in term 1', 'S2 follower 1; S2 voted for S1 in term 1'],
+    ['learns that term 1', 'S3>S2 term: 0; S2>S3 I would not; S3 follower 1'],
+    ['wins term 2', 'S3 leader 2; S1 leader 1; S1 commit 0'],
+    ['becomes a follower', 'S3>S1 term: 2; S1 follower 2'],
+  ],
+  snapshot: [
+    ['only the first entry', 'S3 down 1; S3 [1]'],
+    ['commits three entries', 'S1 leader 2; S1 commit 3; S3 [1]'],
+    ['by a snapshot', 'S1 [- - -]; S1 snapshot up to 3'],
+    ['sends S3 the snapshot', 'S1 [- - - 2]; S1>S3 snapshot up to 3; S3 [- - -]'],
+    ['gets the fourth entry', 'S3>S1 have 3; S1>S3 append 2; S3 [- - - 2]'],
+    ['keeps the fourth entry', 'S1>S3 snapshot up to 3; S3 [- - - 2]; S3 commit 4'],
+  ],
+  'no-write-back': [
+    ...BEFORE_THE_ANSWER,
+    ['at once', 'B>A tag 1; Bob get x → new; 2 messages; B x = old, tag 1; C x = old, tag 1'],
+    SECOND_READ,
+    ['stale', 'C>B tag 1; B>Bob old; Bob get x → old'],
+    ['says: not linearizable', 'Ann put x = new waits'],
+  ],
+  'write-back': [
+    ...BEFORE_THE_ANSWER,
+    ['writes the new value back', 'B>A tag 1; A>B store new; A>C store new; B>A stored; Bob get x → new'],
+    SECOND_READ,
+    ['gets it again', 'B x = new, tag 2; C x = new, tag 2; B>Bob new'],
+    ['says: linearizable', 'Ann put x = new waits'],
+  ],
+}
+
+const runs = [...RAFT.scenarios, ...LINEARIZABILITY.scenarios].flatMap((run) =>
+  run.kind === 'stage' && (RAFT.scenarios.includes(run) || run.id in STOPS) ? [run] : [],
+)
+
+test.each(runs)('$id has five to eight stops, and each says what the cores do', ({ id, frames }) => {
+  const stops = STOPS[id] ?? []
+  expect(stops.length).toBeGreaterThanOrEqual(5)
+  expect(stops.length).toBeLessThanOrEqual(8)
+  expect(frames()).toHaveLength(stops.length)
+  for (const [i, frame] of frames().entries()) {
+    const [words = '', facts = ''] = stops[i] ?? []
+    expect(frame.caption).toContain(words)
+    for (const fact of facts.split('; ')) expect(factsOf(frame), frame.caption).toContain(fact)
+  }
+})

@@ -1,0 +1,19 @@
+/** Every step (stop) of the teaching page's guide must fit on a lecture hall's screen, and on a phone. */
+import { expect, test } from 'vitest'
+import { CHAPTERS } from '../../../learn/page/chapters/chapters.ts'
+import { addressOf, slidesOf } from '../../../learn/page/chapters/position.ts'
+import { flawsAt, SCREENS } from './flaws.ts'
+import { pagesFromDisk } from './open-page.ts'
+
+const { open } = pagesFromDisk()
+
+const ADDRESSES = CHAPTERS.flatMap((chapter) =>
+  slidesOf(chapter).map((slide) => addressOf({ chapter, slide, stop: 0 })),
+)
+
+test.each(SCREENS)(
+  'at $width x $height, nothing is too small, cut off, covered or beyond the edge',
+  async (screen) => {
+    expect(await flawsAt(await open({ hash: '#1' }), ADDRESSES, screen)).toEqual([])
+  },
+)
