@@ -8,8 +8,6 @@ const COMMANDS: CommandLoaders = {
   ...CLUSTER_COMMANDS,
   lab: async () => (await import('./commands/lab.ts')).labCommand,
   sim: async () => (await import('./commands/sim.ts')).simCommand,
-  explore: async () => (await import('./commands/explore.ts')).exploreCommand,
-  torture: async () => (await import('./commands/torture.ts')).tortureCommand,
   compare: async () => (await import('./commands/compare.ts')).compareCommand,
   check: async () => (await import('./commands/check.ts')).checkCommand,
 }

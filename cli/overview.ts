@@ -43,7 +43,7 @@ const TASKS = [
       [['demo'], 'Kill servers under load, and count what was lost'],
       [['lab'], 'See the protocol work, in your browser'],
       [['compare'], 'Measure chain and quorum on your own workload'],
-      [['sim', 'explore', 'torture'], 'Test simulated or real clusters under faults'],
+      [['sim'], 'Test simulated clusters under faults'],
       [['check'], 'Check that a recorded history is linearizable'],
     ],
   },

@@ -89,7 +89,7 @@ const PORTABLE = [
   'learn/page/raft-board',
   'learn/page/stage',
   'learn/page/znode-stage',
-  'sim/explore',
+  'test/explore',
   'replication',
   'compare/description',
   'compare/simulate/testbed.ts',

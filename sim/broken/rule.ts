@@ -8,7 +8,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 
 /**
  * A protocol rule that can be disabled, to show why it is needed and to test that our checks find the
- * resulting bug. There are two ways to disable it. The exhaustive search (sim/explore) and the teaching page
+ * resulting bug. There are two ways to disable it. The exhaustive search (test/explore) and the teaching page
  * use the hooks below at run time. The other way is a mutant: a build of the program without the rule.
  */
 export interface BrokenRule {
@@ -97,7 +97,7 @@ export interface BySimulation {
 }
 
 /**
- * A mutant (a build without one rule) that the exhaustive search in sim/explore detects. Its bug needs an
+ * A mutant (a build without one rule) that the exhaustive search in test/explore detects. Its bug needs an
  * order of events that is too rare for random runs.
  */
 interface ByExploration {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { ChainModel } from '../../sim/explore/chain/model.ts'
-import type { ChainScope } from '../../sim/explore/chain/scope.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import { ChainModel } from './chain/model.ts'
+import type { ChainScope } from './chain/scope.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 
 const NOTHING: Partial<ChainScope> = { writes: 0, reads: 0, crashes: 0, joins: 0 }

@@ -1,5 +1,5 @@
-import type { LocalMachine, Wrap } from '../../sim/explore/local-states.ts'
-import { brokenBy, type Model, Search, type SearchLimits } from '../../sim/explore/search.ts'
+import type { LocalMachine, Wrap } from './local-states.ts'
+import { brokenBy, type Model, Search, type SearchLimits } from './search.ts'
 
 /** Runs the model checker on a model, until it has finished or reached one of the limits. */
 export function explored(model: Model, limits: Partial<SearchLimits> = {}): Search {

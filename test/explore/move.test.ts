@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { MoveModel } from '../../sim/explore/move/model.ts'
-import type { MoveScope } from '../../sim/explore/move/scope.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
+import { MoveModel } from './move/model.ts'
+import type { MoveScope } from './move/scope.ts'
 
 const ALONE = { members: 1, targets: 1 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { RaftModel, type RaftScope } from '../../sim/explore/raft/model.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
+import { RaftModel, type RaftScope } from './raft/model.ts'
 
 const NOTHING: Partial<RaftScope> = { entries: 0, crashes: 0, campaigns: 1 }
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { BROKEN_RULES } from '../../sim/broken/rules.ts'
-import { BROKEN_CHAINS } from '../../sim/explore/broken-scopes.ts'
-import { ChainModel } from '../../sim/explore/chain/model.ts'
-import type { ChainScope } from '../../sim/explore/chain/scope.ts'
-import type { Model } from '../../sim/explore/search.ts'
+import { BROKEN_CHAINS } from './broken-scopes.ts'
+import { ChainModel } from './chain/model.ts'
+import type { ChainScope } from './chain/scope.ts'
 import { explored, violationsOf } from './explored.ts'
+import type { Model } from './search.ts'
 
 /** Turns off a model's state reduction, so that every state is visited. */
 const inFull = (model: Model): Model => ({

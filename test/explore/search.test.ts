@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { canonicalText } from '../../sim/explore/canonical.ts'
-import { Queues } from '../../sim/explore/queues.ts'
-import { Broken, type Model } from '../../sim/explore/search.ts'
-import { Visited } from '../../sim/explore/visited.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
+import { canonicalText } from './canonical.ts'
 import { explored } from './explored.ts'
+import { Queues } from './queues.ts'
+import { Broken, type Model } from './search.ts'
+import { Visited } from './visited.ts'
 
 /** A toy model for the search: the puzzle of measuring `wanted` litres with two jugs of 3 and 5 litres. */
 const jugs = (wanted: number) => ({

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { BROKEN_RULES } from '../../sim/broken/rules.ts'
-import { BROKEN_CHAINS, BROKEN_RAFTS } from '../../sim/explore/broken-scopes.ts'
-import { ChainModel } from '../../sim/explore/chain/model.ts'
-import { RaftModel } from '../../sim/explore/raft/model.ts'
+import { BROKEN_CHAINS, BROKEN_RAFTS } from './broken-scopes.ts'
+import { ChainModel } from './chain/model.ts'
 import { explored, traceOf } from './explored.ts'
+import { RaftModel } from './raft/model.ts'
 
 /** Chain protocols with a deliberate bug, each with the violation that the model checker must find. */
 

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { type Heal, Network } from '../../sim/torture/network.ts'
+import { type Heal, Network } from '../torture/network.ts'
 import { builtEntry } from './cluster.ts'
 import { HOSTS } from './examples.ts'
 

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { Disk } from '../../sim/torture/disk.ts'
+import { Disk } from './disk.ts'
 
 const BYTES = 64 * 1024 ** 2
 

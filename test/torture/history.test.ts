@@ -5,9 +5,10 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
 import type { HistoryEvent } from '../../sim/checker/operations.ts'
 import { HistoryRecorder, operationsOf } from '../../sim/client/history.ts'
-import { checkHistory, doubtfulIn } from '../../sim/torture/checker.ts'
-import { faultFigures } from '../../sim/torture/figures.ts'
-import { eventsOf, writeHistory, writePage } from '../../sim/torture/history-file.ts'
+import { writeHistory } from '../../sim/write-history.ts'
+import { checkHistory, doubtfulIn } from './checker.ts'
+import { faultFigures } from './figures.ts'
+import { eventsOf, writePage } from './history-file.ts'
 
 const verdictOf = (events: readonly HistoryEvent[]) =>
   checkHistory(events, { signal: new AbortController().signal, progress: () => {} })

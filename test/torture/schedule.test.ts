@@ -1,13 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { Rng } from '../../sim/kernel/rng.ts'
-import {
-  describeFault,
-  FAULT_KINDS,
-  type FaultKind,
-  type PlannedFault,
-  takesMany,
-} from '../../sim/torture/faults.ts'
-import { planFaults } from '../../sim/torture/schedule.ts'
+import { describeFault, FAULT_KINDS, type FaultKind, type PlannedFault, takesMany } from './faults.ts'
+import { planFaults } from './schedule.ts'
 
 const OPTIONS = {
   durationMs: 120_000,

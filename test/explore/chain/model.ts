@@ -1,0 +1,196 @@
+/**
+ * The model of a small chain (ARCHITECTURE §3 to §6). It allows every order of deliveries, syncs,
+ * configuration changes, client requests and faults, one at a time. The replicas and the planner are the real
+ * code.
+ *
+ * It makes these simplifications, which hide no bug that the scope would otherwise show:
+ * - An iteration has one event. Events that arrive together are modelled as consecutive iterations.
+ * - A sync covers one position. A group commit is modelled as several syncs in a row.
+ * - The coordinator is one value and receives reports at once. The manager may read it arbitrarily late.
+ * - Time stands still while any step is possible without it. Then all servers retry together. `hasty` lets
+ *   the clock of one server run ahead.
+ * - A lease is a flag, and a session may expire only after its lease has. That order stands for the
+ *   manager's fence and its wait (ARCHITECTURE §5), which test/explore/lease-model.ts checks.
+ * - Clients do not retry, and write without a session. A write is sent once, to a server that believes that
+ *   it is the head.
+ */
+
+import type { ChainLimits } from '../../../chain/limits.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import { asEpoch, asIncarnation, asServerId, type ServerId } from '../../../protocol/ids.ts'
+import type { BrokenRule } from '../../../sim/broken/rule.ts'
+import { Interner } from '../../../sim/interner.ts'
+import { asItIs, LocalStates, type Sizes, type Wrap } from '../local-states.ts'
+import { Queues } from '../queues.ts'
+import { Broken, brokenBy, type Model, type Wrong } from '../search.ts'
+import { code, KIND, thingOf, titleOf } from './actions.ts'
+import { Checker } from './checker.ts'
+import { Coordinator } from './coordinator.ts'
+import { Covering } from './covering.ts'
+import { type ChainParts, Possible, type ServerStates } from './possible.ts'
+import { Prefixes } from './prefixes.ts'
+import { CRASHES, HASTES, PARTITIONS, RESTARTS, Row, TIMES, TIMES_MAX } from './row.ts'
+import { CHAIN_SCOPE, type ChainScope } from './scope.ts'
+import { CHAIN, serverMachine } from './server.ts'
+import { Steps } from './steps.ts'
+
+const HEAL_TIMES_MAX = 40
+const HEAL_STEPS_MAX = 4000
+
+export class ChainModel implements Model {
+  readonly width: number
+  readonly #scope: ChainScope
+  readonly #ids: readonly ServerId[]
+  readonly #packets = new Interner<ChainMessage | null>()
+  readonly #queues = new Queues()
+  readonly #locals: ServerStates
+  readonly #row: Row
+  readonly #possible: Possible
+  readonly #prefixes: Prefixes
+  readonly #coordinator: Coordinator
+  readonly #checker = new Checker()
+  readonly #covering: Covering
+  readonly #steps: Steps
+  readonly #initial: Int32Array
+
+  constructor(scope: Partial<ChainScope> = {}, broken: BrokenRule | null = null, wrap: Wrap = asItIs) {
+    this.#scope = { ...CHAIN_SCOPE, ...scope }
+    const { members, joins, rotations, snapshots } = this.#scope
+    this.#ids = Array.from({ length: members + joins }, (_, i) => asServerId(`n${i + 1}`))
+    this.#packets.id('down', null)
+    const limits: Partial<ChainLimits> = snapshots ? { retainedBytesMax: 1 } : {}
+    const machine = serverMachine({
+      ids: this.#ids,
+      limits,
+      restarts: this.#scope.restarts > 0,
+      broken: broken?.replica ?? {},
+      packets: this.#packets,
+    })
+    this.#locals = new LocalStates(wrap(machine))
+    this.#coordinator = new Coordinator({
+      replication: members + joins,
+      broken: broken?.manager ?? {},
+      head: rotations > 0 ? this.#ids[rotations] : undefined,
+    })
+    if (this.#scope.holds !== null && this.#count > 4) throw new RangeError('holds: at most four servers')
+    this.#row = new Row(this.#count)
+    this.width = this.#row.width
+    const parts: ChainParts = {
+      scope: this.#scope,
+      endsSessionsEarly: broken?.endsSessionsEarly === true,
+      ids: this.#ids,
+      row: this.#row,
+      locals: this.#locals,
+      queues: this.#queues,
+      coordinator: this.#coordinator,
+      checker: this.#checker,
+    }
+    this.#possible = new Possible(parts)
+    this.#prefixes = new Prefixes(parts)
+    this.#covering = new Covering({
+      row: this.#row,
+      holds: this.#scope.holds ?? 0,
+      things: (state) => this.#possible.progress(state).map(thingOf),
+      withoutEndedReads: (checked) => this.#checker.withoutEndedReads(checked),
+    })
+    this.#steps = new Steps(parts, this.#possible, this.#packets)
+    this.#initial = this.#begin()
+  }
+
+  get sizes(): Sizes {
+    return this.#locals.sizes
+  }
+
+  get #count(): number {
+    return this.#ids.length
+  }
+
+  /** Builds the initial state: every member has the first configuration, and all links are established. */
+  #begin(): Int32Array {
+    const { members, writes, crashes, partitions, restarts, hasty } = this.#scope
+    const config: ChainConfig = {
+      chain: CHAIN,
+      epoch: asEpoch(1),
+      members: this.#ids
+        .slice(0, members)
+        .map((server) => ({ server, incarnation: asIncarnation(1), serving: true, leaving: false })),
+      joining: null,
+      slots: [[0, 16_383]],
+    }
+    const servers = this.#ids.map((server) => ({ server, incarnation: 1, holds: null }))
+    const state = this.#steps.next
+    for (let i = 0; i < this.#count; i++) state[i] = this.#locals.root(i)
+    state[this.#row.treeAt] = this.#coordinator.intern({ config, servers, reports: [] })
+    state[this.#row.checkAt] = this.#checker.begin(writes)
+    state[this.#row.budgetAt] =
+      (crashes << CRASHES) |
+      (partitions << PARTITIONS) |
+      (restarts << RESTARTS) |
+      (hasty << HASTES) |
+      (TIMES_MAX << TIMES)
+    state[this.#row.holdsLeftAt] = this.#scope.holds ?? 0
+    for (let i = 0; i < members; i++) this.#steps.perform(this.#steps.next.slice(), code(KIND.TELL, i))
+    for (let step = 0; step < HEAL_STEPS_MAX; step++) {
+      const [action] = this.#possible.progress(this.#steps.next).filter((one) => one >> 16 !== KIND.PLAN)
+      if (action === undefined) return this.#steps.next.slice()
+      this.#steps.perform(this.#steps.next.slice(), action)
+    }
+    throw new Broken('the chain never comes to rest at its beginning')
+  }
+
+  initial(): Int32Array {
+    return this.#initial.slice()
+  }
+
+  actions(state: Int32Array): number[] {
+    return this.#possible.enabled(state)
+  }
+
+  act(state: Int32Array, action: number, lines: string[] | null): void {
+    this.#steps.perform(state, action, lines)
+  }
+
+  get after(): Int32Array {
+    return this.#steps.next
+  }
+
+  titleOf(action: number): string {
+    return titleOf(action, (server) => this.#ids[server] ?? 'nobody')
+  }
+
+  // Checks of a state.
+
+  check(state: Int32Array): Wrong | null {
+    const message = this.#prefixes.check(state)
+    if (message !== null) return { message, after: [] }
+    return this.#possible.progress(state).length === 0 ? this.#heals(state) : null
+  }
+
+  isCovered(state: Int32Array, isVisited: (other: Int32Array) => boolean): boolean {
+    return this.#covering.isCovered(state, isVisited)
+  }
+
+  /**
+   * Checks liveness in a state in which no message or disk write is pending. If no further fault happens,
+   * timeouts and retries alone must repair the chain.
+   */
+  #heals(state: Int32Array): Wrong | null {
+    let current = state.slice()
+    let times = 0
+    const after: number[] = []
+    for (let step = 0; step < HEAL_STEPS_MAX; step++) {
+      const [first] = this.#possible.progress(current)
+      if (first === undefined) {
+        const wrong = this.#possible.unfinished(current)
+        if (wrong === null) return null
+        if (++times > HEAL_TIMES_MAX) return { message: `does not heal: ${wrong}`, after }
+      }
+      after.push(first ?? code(KIND.TIME))
+      const broken = brokenBy(this, current, first ?? code(KIND.TIME))
+      if (broken !== null) return { message: broken, after }
+      current = this.#steps.next.slice()
+    }
+    return { message: 'does not heal: it never comes to rest', after }
+  }
+}

@@ -1,0 +1,452 @@
+/** One data server in the exhaustive search: a real replica and its disk, and how both react to an event. */
+
+import { Delegations } from '../../../chain/client-caches/delegation-table.ts'
+import type { LogRecord, ReplicaEvent } from '../../../chain/events.ts'
+import { createReplica } from '../../../chain/extensions.ts'
+import { CHAIN_LIMITS, type ChainLimits } from '../../../chain/limits.ts'
+import { Log } from '../../../chain/log.ts'
+import { isHead, isLeaseValid, isTail, type Replica, selfMember } from '../../../chain/state.ts'
+import { type Addressee, type ChainConfig, memberOf } from '../../../protocol/chain-config.ts'
+import type { ChainMessage } from '../../../protocol/chain-messages.ts'
+import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
+import type { Entry } from '../../../protocol/entry.ts'
+import {
+  asChainId,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asSeq,
+  type ChainId,
+  type RequestId,
+  type ServerId,
+} from '../../../protocol/ids.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
+import { stepWithout } from '../../../sim/broken/broken-replica.ts'
+import type { BrokenReplica } from '../../../sim/broken/rule.ts'
+import { deepFreeze } from '../../../sim/deep-freeze.ts'
+import type { Interner } from '../../../sim/interner.ts'
+import { BareReplica, FOREVER } from '../../../sim/server/bare-replica.ts'
+import type { HeldEntries } from '../../../sim/server/chain-log.ts'
+import { contentOf, ForgetfulStore } from '../../../sim/server/forgetful-store.ts'
+import { type CanonicalRules, canonicalText, plainText } from '../canonical.ts'
+import type { LocalMachine } from '../local-states.ts'
+
+export const CHAIN = asChainId('c0')
+export const KEY = asKey('k')
+
+/** An event that may happen to one server. */
+export type ServerEvent =
+  /** The replica handles this event, as the only one in an iteration of its event loop. */
+  | { readonly type: 'step'; readonly event: ReplicaEvent }
+  | { readonly type: 'sync' }
+  | { readonly type: 'flush-store' }
+  | { readonly type: 'crash' }
+  /** `choice` selects one of the possible contents of the disk after the crash. */
+  | { readonly type: 'start'; readonly choice: number }
+  /** The coordinator has ended the server's session, and the server has opened a new one. */
+  | { readonly type: 'new-session' }
+  | { readonly type: 'time'; readonly ms: number }
+
+/** An effect of an event. */
+type ServerEffect =
+  | {
+      readonly type: 'reply'
+      readonly request: RequestId
+      readonly result: WriteResult | ReadResult | Failure
+    }
+  | { readonly type: 'report'; readonly report: ReplicaReport }
+  /** The replica sends the message with this number to the head of another chain. */
+  | {
+      readonly type: 'to-chain'
+      readonly chain: ChainId
+      readonly to: 'head' | 'members'
+      readonly packet: number
+    }
+  /** The replica considers this entry committed. */
+  | { readonly type: 'committed'; readonly entry: Entry }
+
+export interface ServerEffects {
+  /** `to` is the number of a server, `packet` the number of a message. */
+  readonly sends: { readonly to: number; readonly packet: number }[]
+  readonly others: ServerEffect[]
+  readonly notes: string[]
+}
+
+/** Everything that the model reads from one server's state. */
+export interface ServerSummary {
+  readonly up: boolean
+  readonly incarnation: number
+  readonly config: ChainConfig | null
+  readonly epoch: number
+  /** Whether the server is a member of the configuration that it knows. */
+  readonly named: boolean
+  readonly serving: boolean
+  readonly leased: boolean
+  /** Whether the server would append a write to its log. */
+  readonly takesWrites: boolean
+  /** Whether the server would accept a strong read. */
+  readonly takesReads: boolean
+  /**
+   * The commit point at which the server would answer a strong read locally, or -1 if it could not answer by
+   * itself.
+   */
+  readonly answersAt: number
+  readonly canSync: boolean
+  readonly flushes: boolean
+  /** Number of possible contents of the disk after a crash. */
+  readonly crashChoices: number
+  readonly base: number
+  /** The log entries after the seq `base`, each written as `epoch/seq`. */
+  readonly entries: readonly string[]
+  readonly commit: number
+  /** Requests of clients that wait at this server. */
+  readonly waiting: readonly number[]
+  readonly surviving: Pick<HeldEntries, 'holds'>
+  /**
+   * How far the server's log reaches, as the server reports it when it registers with the coordinators. Null
+   * if it never was a member.
+   */
+  readonly holds: { readonly epoch: number; readonly last: number; readonly commit: number } | null
+}
+
+interface ServerOptions {
+  readonly ids: readonly ServerId[]
+  /** The chain of each server. Default: all belong to `CHAIN`. */
+  readonly chains?: readonly ChainId[]
+  /**
+   * If set, the replica is told after each event that all its log records are durable. With `sync` they
+   * really are on the disk; with `memory` they are not yet. If not set, each disk sync is a separate event.
+   */
+  readonly durability?: 'sync' | 'memory'
+  readonly limits: Partial<ChainLimits>
+  /**
+   * If false, no server ever restarts. Only the synced part of a dead server's disk is then kept in its
+   * state, because the checks need nothing else.
+   */
+  readonly restarts: boolean
+  /** The protocol rule that is disabled in every server. */
+  readonly broken: BrokenReplica
+  readonly packets: Interner<ChainMessage | null>
+}
+
+/** Time passes in steps of this length, each followed by a tick. */
+export const RETRY_MS = 250
+/** The initial clock value. It is so late that a timestamp that was never set counts as long ago. */
+const BEGINNING_MS = 10_000
+
+/**
+ * Rules for serializing a replica, so that equivalent states get the same text. They skip what cannot affect
+ * the replica's behaviour: counters, a look-up cache, the constant limits, and the measured delay between
+ * neighbours (only bounded-age reads use it, and this model has none).
+ *
+ * A timestamp is written as its age. Once its timeout has passed, a greater age makes no difference, so the
+ * age is capped at the timeout. Some timeouts are checked only at the next tick, when the age is one time
+ * step greater, so their cap is one step lower. `test/explore/chain.test.ts` compares runs with and without
+ * these rules.
+ */
+function rulesAt(nowMs: number): CanonicalRules {
+  const { retryMs, heartbeatMs, stallMs } = CHAIN_LIMITS
+  const age = (limitMs: number) => (at: unknown) => Math.min(limitMs, nowMs - Number(at))
+  const ageAtTick = (limitMs: number) => age(Math.max(0, limitMs - RETRY_MS))
+  return {
+    properties: {
+      counters: 'skip',
+      selfCache: 'skip',
+      hopMs: 'skip',
+      batching: 'skip', // no head collects writes here
+      confirmedAt: 'skip', // it matters only for a measured distance
+      limits: 'skip',
+      hooks: 'skip',
+      progress: 'skip', // the progress of a slot move is never reported here
+      cleanShift: 'skip', // derived from the log and the store
+      programRunner: 'skip', // this model runs no scripts or other programs
+      store: 'skip', // the disk is serialized separately
+      nowMs: 'skip',
+      wallMs: 'skip',
+      leaseUntil: (until) => nowMs < Number(until),
+      pausedUntil: (until) => Math.max(0, Number(until) - nowMs),
+      gathersUntil: (until) => nowMs < Number(until),
+      requestedAt: ageAtTick(retryMs),
+      askedAt: 'skip',
+      // A request for the data of moving slots is checked for a timeout after every event, not only at ticks.
+      // So it needs `age` instead of `ageAtTick`.
+      pageRequest: (value) => {
+        const request = value as Replica['slots']['pageRequest']
+        return request === null ? null : [request, age(retryMs)(request.askedAt)]
+      },
+      heardAt: ageAtTick(stallMs), // `stallMs` is its longest timeout
+      progressAt: ageAtTick(retryMs * 8),
+      sentAt: age(heartbeatMs),
+      ackedAt: age(heartbeatMs),
+      since: age(stallMs),
+      leavingSince: (at) => (at === null ? null : age(retryMs * 4)(at)),
+      clientSessions: 'skip', // no session expires here, and the rest follows from the log
+      background: 'skip', // no key expires here, and no collection is deleted
+      collections: 'skip',
+      expiryFrom: 'skip',
+      verdicts: 'skip',
+    },
+    open: (value) => {
+      if (value instanceof Log) return openLog(value)
+      if (value instanceof ShortLivedMap) return new Map(value)
+      // No client of this model caches keys, so the table of delegations (permissions to cache) should be
+      // empty. For any other object, return undefined, which makes the serializer throw.
+      return value instanceof Delegations && value.count === 0 ? {} : undefined
+    },
+  }
+}
+
+/**
+ * Returns the content of a log as plain data, for serializing. The indexes of dirty keys follow from the
+ * entries, but are included anyway.
+ */
+const openLog = (log: Log) => ({
+  base: log.base,
+  commit: log.commit,
+  entries: entriesOf(log),
+  bytes: [log.retainedBytes, log.dirtyBytes],
+  dirty: [...log.dirtyKeys()].map((key) => [key, log.dirtyVersions(key)?.map(({ seq }) => seq) ?? null]),
+})
+
+function entriesOf(log: Log): Entry[] {
+  const entries: Entry[] = []
+  for (let seq = log.base.seq + 1; seq <= log.last; seq++) {
+    const entry = log.entryAt(asSeq(seq))
+    if (entry !== null) entries.push(entry)
+  }
+  return entries
+}
+
+/**
+ * Removes timestamps from messages, so that otherwise equal states are merged. The timestamps only measure
+ * the delay between neighbours.
+ */
+const withoutTime = (message: ChainMessage): ChainMessage => {
+  if (message.type === 'append') return { ...message, sentAt: asMillis(0) }
+  return message.type === 'ack' ? { ...message, echo: asMillis(-1) } : message
+}
+
+export function serverMachine(
+  options: ServerOptions,
+): LocalMachine<ServerNode, ServerEvent, ServerEffects, ServerSummary> {
+  return {
+    create: (root) => new ServerNode(options, root),
+    apply: (node, event) => node.apply(event),
+    canonical: (node) => {
+      const { replica, log, store, incarnation, flushes } = node
+      // The disk's log need not be part of the state. No server restarts, so the log is never read, and with
+      // `sync` it has no unsynced records.
+      if (options.durability === 'sync' && !options.restarts)
+        return canonicalText(replica && { replica, stored: contentOf(store) }, rulesAt(node.nowMs))
+      // This server is dead and will never restart. Keep only what the checker reads: its `incarnation`, and
+      // the entries that survive a power cut (`surviving`).
+      if (replica === null && !options.restarts) {
+        const { epochs, base } = log.surviving
+        return plainText({ dead: [...epochs], base, incarnation })
+      }
+      const disk = {
+        records: log.records,
+        durable: log.durablePosition,
+        incarnationStart: log.incarnationStart,
+        stored: [contentOf(store), store.hasUnflushed ? contentOf(store.flushed) : 'same'],
+      }
+      return canonicalText({ replica, disk, incarnation, flushes }, rulesAt(node.nowMs))
+    },
+    summarize: (node) => summarize(node, options.broken),
+  }
+}
+
+/** A replica whose effects are collected as data, for the model to carry out. */
+export class ServerNode extends BareReplica<ForgetfulStore> {
+  nowMs = BEGINNING_MS
+  readonly #options: ServerOptions
+  #effects: ServerEffects = { sends: [], others: [], notes: [] }
+
+  constructor(options: ServerOptions, root: number) {
+    const { ids, chains, limits, broken } = options
+    const self = ids[root]
+    if (self === undefined) throw new RangeError(`there is no server ${root}`)
+    super({
+      chain: chains?.[root] ?? CHAIN,
+      self,
+      limits,
+      store: new ForgetfulStore(),
+      core: (given) => {
+        const replica = createReplica(given)
+        return { replica, step: (event, out) => stepWithout(broken, replica, deepFreeze(event), out) }
+      },
+    })
+    this.#options = options
+    this.store.onApply = (entry) => this.#effects.others.push({ type: 'committed', entry })
+    this.start()
+  }
+
+  apply(event: ServerEvent): ServerEffects {
+    this.#effects = { sends: [], others: [], notes: [] }
+    this.#onEvent(event)
+    if (this.#options.durability !== undefined) this.#countAsDurable()
+    return this.#effects
+  }
+
+  #onEvent(event: ServerEvent): void {
+    const { log, store } = this
+    switch (event.type) {
+      case 'step':
+        return this.iterate([event.event])
+      case 'sync': {
+        log.syncNext()
+        const durable = log.durableEvent()
+        return durable === null ? undefined : this.iterate([durable])
+      }
+      case 'flush-store':
+        store.seal()
+        store.flushSealed()
+        for (; this.flushes > 0; this.flushes--) this.iterate([{ type: 'store-flushed' }])
+        return
+      case 'crash':
+        if (!this.#options.restarts) log.forget(0)
+        return this.crash()
+      case 'start': {
+        const { records, batches } = crashChoices(this)[event.choice] ?? { records: 0, batches: 1 }
+        log.forget(records)
+        store.seal()
+        store.forget(batches)
+        return this.start()
+      }
+      case 'new-session':
+        this.incarnation = asIncarnation(this.incarnation + 1)
+        this.iterate([{ type: 'session-lost' }])
+        this.iterate([{ type: 'incarnation', incarnation: this.incarnation }])
+        return this.iterate([{ type: 'lease', untilMs: FOREVER }])
+      case 'time':
+        this.nowMs += event.ms
+        return this.iterate([{ type: 'tick' }])
+      default:
+        return event satisfies never
+    }
+  }
+
+  #countAsDurable(): void {
+    const { log, replica } = this
+    for (let told = -1; replica !== null && told < log.lastPosition; ) {
+      told = log.lastPosition
+      if (this.#options.durability === 'sync') log.onSynced(told)
+      const durable = log.durableEvent(told)
+      if (durable !== null && durable.position.seq > replica.walDurable) this.iterate([durable])
+    }
+  }
+
+  protected get clock() {
+    return { nowMs: this.nowMs, wallMs: this.nowMs }
+  }
+
+  override persist(record: LogRecord): void {
+    super.persist(deepFreeze(record))
+  }
+
+  send(to: ServerId, message: ChainMessage): void {
+    this.#effects.sends.push({ to: this.#options.ids.indexOf(to), packet: this.#packetOf(message) })
+  }
+
+  tellChain(chain: ChainId, to: Addressee, message: ChainMessage): void {
+    if (typeof to === 'object') this.send(to.server, message)
+    else this.#effects.others.push({ type: 'to-chain', chain, to, packet: this.#packetOf(message) })
+  }
+
+  #packetOf(message: ChainMessage): number {
+    const { broken, packets } = this.#options
+    const plain = deepFreeze(withoutTime((this.replica && broken.sends?.(this.replica, message)) ?? message))
+    return packets.id(plainText(plain), plain)
+  }
+
+  isSynced(): boolean {
+    return this.#options.durability !== 'memory'
+  }
+
+  reply(request: RequestId, result: WriteResult | ReadResult | ChangesResult | Failure): void {
+    if (result.type === 'changes') throw new Error('nobody watches here')
+    this.#effects.others.push({ type: 'reply', request, result })
+  }
+
+  report(report: ReplicaReport): void {
+    this.#effects.others.push({ type: 'report', report })
+  }
+
+  note(text: string): void {
+    this.#effects.notes.push(text)
+  }
+}
+
+/**
+ * Lists the disk states that a crash may leave: any prefix of the unsynced log, with or without the store's
+ * unflushed writes.
+ */
+function crashChoices({ log, store }: ServerNode): { records: number; batches: number }[] {
+  const choices: { records: number; batches: number }[] = []
+  for (let records = 0; records <= log.unsynced; records++) {
+    choices.push({ records, batches: 1 })
+    if (store.hasUnflushed) choices.push({ records, batches: 0 })
+  }
+  return choices
+}
+
+function summarize(node: ServerNode, { ignoresLease }: BrokenReplica): ServerSummary {
+  const { replica, log, incarnation } = node
+  const surviving = log.surviving
+  const down = {
+    up: false,
+    incarnation,
+    config: null,
+    epoch: 0,
+    named: false,
+    serving: false,
+    leased: false,
+    takesWrites: false,
+    takesReads: false,
+    answersAt: -1,
+    canSync: false,
+    flushes: false,
+    crashChoices: crashChoices(node).length,
+    base: 0,
+    entries: [],
+    commit: 0,
+    waiting: [],
+    surviving,
+    holds: null,
+  }
+  if (replica === null) return down
+  const member = selfMember(replica)
+  const takesReads = replica.serving && member !== null && !member.leaving
+  const mayAnswer = isLeaseValid(replica) || ignoresLease === 'always'
+  const clean = isTail(replica) || !replica.log.isDirty(KEY)
+  const { memberEpoch } = replica.store.meta
+  return {
+    ...down,
+    up: true,
+    config: replica.config,
+    epoch: replica.config?.epoch ?? 0,
+    named: replica.config !== null && namesServer(replica.config, node.id),
+    serving: replica.serving,
+    leased: isLeaseValid(replica),
+    takesWrites: isHead(replica) && replica.serving,
+    takesReads,
+    answersAt: takesReads && mayAnswer && clean ? replica.log.commit.seq : -1,
+    canSync: log.canSync,
+    flushes: node.flushes > 0,
+    base: replica.log.base.seq,
+    entries: entriesOf(replica.log).map(({ epoch, seq }) => `${epoch}/${seq}`),
+    commit: replica.log.commit.seq,
+    waiting: waitingOf(replica),
+    holds:
+      memberEpoch > 0 ? { epoch: memberEpoch, last: replica.log.last, commit: replica.log.commit.seq } : null,
+  }
+}
+
+export const namesServer = (config: ChainConfig, server: ServerId): boolean =>
+  memberOf(config, server) !== null || config.joining?.server === server
+
+function waitingOf(replica: Replica): number[] {
+  const reads = [...replica.waitingReads, ...replica.behindReads, ...(replica.query?.reads ?? [])]
+  return [...reads, ...replica.parked, ...[...replica.waiters.values()].flat()].map(({ request }) => request)
+}

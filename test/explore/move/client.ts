@@ -1,0 +1,132 @@
+/** One client in the exhaustive search. It runs the real client code, and increments a key once. */
+import type { ClientEvent, ClientOutbox, OperationResult } from '../../../client/core/events.ts'
+import { CLIENT_LIMITS } from '../../../client/core/limits.ts'
+import { Routing } from '../../../client/core/routing.ts'
+import { type ClientState, createClientState, sessionOf } from '../../../client/core/state.ts'
+import { step } from '../../../client/core/step.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { ClientMessage, ServerMessage } from '../../../protocol/client-messages.ts'
+import type { Failure, WriteResult } from '../../../protocol/commands.ts'
+import { asMillis, asRequestId, asRequestNumber, asSessionId, type Key } from '../../../protocol/ids.ts'
+import { slotOf } from '../../../protocol/slots.ts'
+import { FOREVER } from '../../../sim/server/bare-replica.ts'
+import { plainText } from '../canonical.ts'
+import type { LocalMachine } from '../local-states.ts'
+import { CHAINS } from './scope.ts'
+
+export type ClientCause =
+  | { readonly type: 'increment'; readonly key: Key }
+  | { readonly type: 'answer'; readonly result: WriteResult | Failure }
+  /** The connection breaks while the client waits for the reply to its request. */
+  | { readonly type: 'lost' }
+  /** The client's pause before a retry ends. */
+  | { readonly type: 'woken' }
+
+/** An event of the client. Every event also delivers the newest configurations. */
+export type ClientNews = ClientCause & { readonly chains: readonly ChainConfig[] }
+
+export interface Try {
+  readonly to: string
+  readonly message: Extract<ClientMessage, { type: 'write' }>
+}
+
+/**
+ * What the client did in its last step: it sent a request, or it returned a result. If both are null, the
+ * client is pausing before a retry.
+ */
+export interface ClientFault {
+  sent: Try | null
+  result: OperationResult | null
+}
+
+export interface ClientNode {
+  state: ClientState
+  fault: ClientFault
+}
+
+/**
+ * The client as a state machine for the search. `create` takes the id of the client's session, which both
+ * chains have already opened.
+ */
+export const CLIENT: LocalMachine<ClientNode, ClientNews, null, ClientFault> = {
+  create(session) {
+    const options = { bootstrap: [], rng: { next: () => 0 }, zone: null, exactlyOnce: true }
+    const state = createClientState({ ...options, limits: CLIENT_LIMITS })
+    for (const chain of CHAINS) sessionOf(state, chain).open(asSessionId(session))
+    return { state, fault: { sent: null, result: null } }
+  },
+  apply(node, news) {
+    const { sent } = node.fault
+    const state = {
+      ...node.state,
+      routing: new Routing({ zone: null, rng: node.state.rng, clusterId: null }),
+    }
+    node.state = state
+    node.fault = { sent: null, result: null }
+    const map = { clusterId: 'explored', chains: news.chains, addresses: {} }
+    step(state, heard(state, { type: 'map-reply', call: 0, map }), outboxOf(node.fault))
+    step(state, eventOf(state, news, sent), outboxOf(node.fault))
+    return null
+  },
+  // Serializes the client's state. It omits the cluster map, which every event replaces, and the fields that
+  // only affect the length of the pause before a retry.
+  canonical: ({ state, fault }) =>
+    plainText([
+      fault.result,
+      fault.sent && { to: fault.sent.to, ...fault.sent.message, call: 0 },
+      [...state.sessions.values()].map((session) =>
+        session.identity(asSessionId(0), asRequestNumber(0), null),
+      ),
+      [...new Set([...state.calls.values(), ...state.waiting])].map((request) => {
+        const { operation, phase, chain, requestNumber, epoch } = request
+        const isInDoubt = request.inDoubt || request.unanswered !== null
+        return [operation, phase, chain, requestNumber, phase === 'in-flight' && epoch, isInDoubt]
+      }),
+    ]),
+  summarize: ({ fault }) => fault,
+}
+
+const heard = ({ nowMs }: ClientState, message: ServerMessage): ClientEvent => ({
+  type: 'message',
+  nowMs,
+  from: 'a server',
+  message,
+})
+
+function eventOf(state: ClientState, cause: ClientCause, sent: Try | null): ClientEvent {
+  const { nowMs } = state
+  if (cause.type === 'increment') {
+    const destination = { type: 'slot', slot: slotOf(cause.key) } as const
+    const command = { type: 'increment', key: cause.key, by: 1 } as const
+    const operation = {
+      type: 'write',
+      id: asRequestId(1),
+      destination,
+      command,
+      timeoutMs: FOREVER,
+      bytes: 0,
+    } as const
+    return { type: 'submit', nowMs, operation }
+  }
+  if (cause.type === 'woken' || sent === null)
+    return { type: 'tick', nowMs: asMillis(nowMs + CLIENT_LIMITS.backoffMaxMs) }
+  if (cause.type === 'lost') return { type: 'down', nowMs, peer: sent.to, reason: 'explored' }
+  const { call } = sent.message
+  const { result } = cause
+  if (result.type === 'failure') return heard(state, { type: 'failed', call, failure: result, map: null })
+  return heard(state, { type: 'write-reply', call, result })
+}
+
+const outboxOf = (fault: ClientFault): ClientOutbox => ({
+  send(to, message) {
+    if (message.type === 'write') fault.sent = { to, message }
+  },
+  complete(_, result) {
+    fault.result = result
+  },
+  fail(_, error) {
+    throw error
+  },
+  setAddress() {},
+  release() {},
+})

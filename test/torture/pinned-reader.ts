@@ -1,0 +1,142 @@
+/**
+ * A client that always reads from the same server, without retries. It continues even after that server was
+ * removed from its chain, cut off or paused. The real client would switch to another server then, so this one
+ * is more likely to catch a stale read.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { LocalCluster } from '../../launcher/local-cluster.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import type { ServerMessage } from '../../protocol/client-messages.ts'
+import { decodeServerBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
+import { NO_SEQ } from '../../protocol/ids.ts'
+import { rangesHave, slotOf } from '../../protocol/slots.ts'
+import type { Transport } from '../../protocol/transport.ts'
+import type { HistoryRecorder } from '../../sim/client/history.ts'
+import type { KeyGroup, KeyGroups } from '../../sim/client/key-groups.ts'
+import { shownOf } from '../../sim/client/kv-operations.ts'
+import type { Rng } from '../../sim/kernel/rng.ts'
+import { openClientTransport } from '../../transport/open-client.ts'
+
+/** The read timeout. It is longer than any pause, because a paused server may answer after it resumes. */
+const PATIENCE_MS = 8000
+const AFTER_FAILURE_MS = 100
+
+export interface PinnedReaderOptions {
+  readonly history: HistoryRecorder
+  readonly groups: KeyGroups
+  readonly rng: Rng
+  /** Longest pause between two reads. */
+  readonly pauseMsMax: number
+}
+
+export class PinnedReader {
+  readonly #server: string
+  readonly #options: PinnedReaderOptions
+  readonly #transport: Transport
+  #nextCall = 1
+  /** The chain configurations that this server reported last. */
+  #chains: readonly ChainConfig[] = []
+  #waiting: { call: number; answer: (reply: ServerMessage | null) => void } | null = null
+  #stopped = false
+  #ended: Promise<void> = Promise.resolve()
+
+  /** Opens a reader. It reads on each call of `read`, and continuously after `start`. */
+  static async open(
+    cluster: LocalCluster,
+    server: string,
+    options: PinnedReaderOptions,
+  ): Promise<PinnedReader> {
+    let reader: PinnedReader | null = null
+    const { transport: kind = 'tcp' } = cluster.options
+    const transport = await openClientTransport({
+      transport: kind,
+      self: `client-pinned-${server}-${process.pid}`,
+      cluster: 'catenary',
+      events: { onPayload: (_, payload) => reader?.onPayload(payload), onDown: () => reader?.onDown() },
+    })
+    if (kind === 'tcp')
+      transport.setAddress(server, { host: cluster.host(server), port: cluster.port(server) })
+    reader = new PinnedReader(server, options, transport)
+    return reader
+  }
+
+  private constructor(server: string, options: PinnedReaderOptions, transport: Transport) {
+    this.#server = server
+    this.#options = options
+    this.#transport = transport
+  }
+
+  start(): void {
+    this.#ended = this.#work()
+    this.#ended.catch(() => {}) // ignore the error here, because `stop` reports it
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true
+    this.onDown()
+    await this.#ended
+    await this.#transport.close()
+  }
+
+  onPayload(payload: Uint8Array): void {
+    for (const reply of decodeServerBatch(payload)) {
+      if (reply.type === 'failed' && reply.map !== null) this.#chains = reply.map.chains
+      if (reply.call === this.#waiting?.call) this.#finish(reply)
+    }
+  }
+
+  onDown(): void {
+    this.#finish(null)
+  }
+
+  #finish(reply: ServerMessage | null): void {
+    this.#waiting?.answer(reply)
+    this.#waiting = null
+  }
+
+  async #work(): Promise<void> {
+    const { groups, rng, pauseMsMax } = this.#options
+    while (!this.#stopped) {
+      const read = await this.read(groups.of(rng.pick(groups.chains)))
+      await sleep(read ? rng.fraction() * pauseMsMax : AFTER_FAILURE_MS)
+    }
+  }
+
+  /** @returns whether the read was answered. */
+  async read(group: KeyGroup): Promise<boolean> {
+    const { history } = this.#options
+    const keys = group.registers
+    group.operations++
+    const op = history.invoke(`pinned-${this.#server}`, { f: 'multi-get', keys })
+    const reply = await this.#ask(group)
+    if (reply?.type === 'read-reply') history.ok(op, { values: reply.result.values.map(shownOf) })
+    else history.fail(op, reply?.type === 'failed' ? reply.failure.code : 'NO_REPLY')
+    return reply?.type === 'read-reply'
+  }
+
+  #ask({ chain: first, registers, counter }: KeyGroup): Promise<ServerMessage | null> {
+    const chain = this.#chains.find(({ slots }) => rangesHave(slots, slotOf(counter)))?.chain ?? first
+    const call = this.#nextCall++
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => this.onDown(), PATIENCE_MS)
+      this.#waiting = {
+        call,
+        answer: (reply) => {
+          clearTimeout(timer)
+          resolve(reply)
+        },
+      }
+      const payload = encodeClientBatch([
+        {
+          type: 'read',
+          call,
+          chain,
+          command: { type: 'get', keys: registers },
+          options: { consistency: { type: 'strong' }, atLeast: NO_SEQ },
+        },
+      ])
+      if (this.#transport.send(this.#server, payload)) this.#transport.flush()
+      else this.onDown()
+    })
+  }
+}

@@ -1,0 +1,105 @@
+/** The terminal interface of `catenary torture`: progress, a table, a verdict and an exit status. */
+
+import { clearLine, cursorTo } from 'node:readline'
+import { UsageError } from '../../cli/options/parse-values.ts'
+import { abortOnSignal, INTERRUPTED, msText, table } from '../../cli/output/print.ts'
+import { cutLongWords } from '../../sim/checker/explain/text.ts'
+import { doubtfulIn } from './checker.ts'
+import { type TortureOptions, TortureRefusal, type TortureResult, torture } from './torture.ts'
+
+const UNKNOWN = 3
+/** Time between progress lines if the output is not a terminal. */
+const QUIET_PROGRESS_MS = 10_000
+
+/** @returns the exit status. */
+export async function runTorture(options: TortureOptions): Promise<number> {
+  const signal = abortOnSignal()
+  const screen = new Screen()
+  try {
+    const result = await torture(options, {
+      say: (text) => screen.say(text),
+      progress: (text) => screen.progress(text),
+      signal,
+    })
+    screen.clear()
+    return report(result, options)
+  } catch (error) {
+    screen.clear()
+    if (signal.aborted) {
+      screen.say('stopped; every process has ended')
+      return INTERRUPTED
+    }
+    throw error instanceof TortureRefusal ? new UsageError(error.message) : error
+  }
+}
+
+function report({ figures, checked, problems, out }: TortureResult, { command }: TortureOptions): number {
+  console.log(`${faultTable(figures)}\n\n${verdictTable(checked)}`)
+  for (const problem of problems) console.log(`\nPROBLEM: ${problem}`)
+  if (out !== null) {
+    console.log(`\nHistory and logs: ${out}\nCheck it again:   catenary check ${out}/history.ndjson`)
+    for (const [i, { conclusion, name }] of doubtfulIn(checked).entries())
+      console.log(`${conclusion}: ${cutLongWords(name)}: catenary check ${out}/part-${i + 1}.ndjson`)
+  }
+  const isWrong = checked.conclusion === 'not-linearizable' || problems.length > 0
+  const status = isWrong ? 1 : checked.conclusion === 'unknown' ? UNKNOWN : 0
+  const words = ['linearizable, and back to full strength', 'WRONG', '', 'the checker could not tell'][status]
+  console.log(`\nVerdict: ${words}. Once more: ${command}`)
+  return status
+}
+
+function faultTable(figures: TortureResult['figures']): string {
+  const head = ['fault', 'count', 'ok', 'failed', 'indefinite', 'reads stalled', 'writes stalled']
+  const rows = figures.map(({ kind, count, ok, failed, indefinite, readStallMs, writeStallMs }) => [
+    kind,
+    count,
+    ok,
+    failed,
+    indefinite,
+    ...[readStallMs, writeStallMs].map(msText),
+  ])
+  return `${table(head, rows, (column) => column > 0)}
+  Operations that ended while a fault of the kind lasted; faults overlap. all: the whole time.
+  failed: did not happen, or was a read. indefinite: a write without an answer; it may have happened.
+  stalled: the longest time in which not one read (write) of any client was answered.`
+}
+
+function verdictTable({ conclusion, operations, parts }: TortureResult['checked']): string {
+  const count = (wanted: typeof conclusion) => parts.filter((part) => part.conclusion === wanted).length
+  return table(
+    ['groups of keys', 'operations', 'not linearizable', 'unknown', 'verdict'],
+    [[parts.length, operations, count('not-linearizable'), count('unknown'), conclusion]],
+  )
+}
+
+class Screen {
+  readonly #began = performance.now()
+  readonly #isWatched = process.stdout.isTTY === true
+  #progressAt = 0
+
+  say(text: string): void {
+    this.clear()
+    console.log(`${this.#seconds()}  ${text}`)
+  }
+
+  progress(text: string): void {
+    if (this.#isWatched) {
+      this.clear()
+      process.stdout.write(`${this.#seconds()}  ${text}`)
+      return
+    }
+    if (performance.now() - this.#progressAt < QUIET_PROGRESS_MS) return
+    this.#progressAt = performance.now()
+    console.log(`${this.#seconds()}  ${text}`)
+  }
+
+  clear(): void {
+    if (!this.#isWatched) return
+    clearLine(process.stdout, 0)
+    cursorTo(process.stdout, 0)
+  }
+
+  #seconds(): string {
+    return `${((performance.now() - this.#began) / 1000).toFixed(1).padStart(6)} s`
+  }
+}

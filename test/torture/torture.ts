@@ -1,0 +1,281 @@
+/**
+ * The torture test: runs clients and faults against a cluster of real processes, and checks the recorded
+ * history.
+ */
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import type { Verdict } from '../../sim/checker/verdict.ts'
+import { HistoryRecorder } from '../../sim/client/history.ts'
+import { Rng } from '../../sim/kernel/rng.ts'
+import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
+import { missingPackage } from '../../sim/local-cluster/optional-package.ts'
+import { writeHistory } from '../../sim/write-history.ts'
+import { checkHistory, doubtfulIn } from './checker.ts'
+import { FAULT_KINDS, type FaultKind } from './faults.ts'
+import { type FaultFigures, faultFigures } from './figures.ts'
+import { eventsOf, writePage } from './history-file.ts'
+import { Load } from './load.ts'
+import { Nemesis } from './nemesis.ts'
+import { planFaults } from './schedule.ts'
+import { findStumbles } from './stumbles.ts'
+import { prepareTestbed, type Testbed } from './testbed.ts'
+
+export interface TortureOptions {
+  /** The `catenary` program. */
+  readonly entry: string
+  readonly durationMs: number
+  readonly seed: number
+  /**
+   * The faults to inject, or null for all that this machine allows. It is an error to name a fault that the
+   * machine does not allow.
+   */
+  readonly faults: readonly FaultKind[] | null
+  readonly clients: number
+  readonly coordinators: number
+  readonly servers: number
+  readonly chains: number
+  readonly transport: string
+  /**
+   * Directory for the data of the processes, which must be absent or empty. Null: a temporary one, removed at
+   * the end.
+   */
+  readonly data: string | null
+  /**
+   * Directory for the history. If null, the history is written only if something is wrong, and to a temporary
+   * directory.
+   */
+  readonly out: string | null
+  /** The command that is written into the history. */
+  readonly command: string
+}
+
+interface TortureTalk {
+  say(text: string): void
+  progress(text: string): void
+  /** Aborts the run. The torture then cleans up and throws. */
+  readonly signal: AbortSignal
+}
+
+export interface TortureResult {
+  readonly figures: readonly FaultFigures[]
+  readonly checked: Verdict
+  /**
+   * Problems besides the history: processes that ended unexpectedly, keys that cannot be read, a cluster that
+   * does not recover.
+   */
+  readonly problems: readonly string[]
+  /** Directory of the history; null: nothing was written. */
+  readonly out: string | null
+}
+
+/** Thrown if this machine cannot run the torture test with the requested options. */
+export class TortureRefusal extends Error {
+  constructor(message: string) {
+    super(message)
+    this.name = 'TortureRefusal'
+  }
+}
+
+const SESSION_TIMEOUT_MS = 2000
+const REPLICATION_MAX = 3
+const WHOLE_TIMEOUT_MS = 90_000
+const PROGRESS_MS = 500
+/** How long the clients keep working after the last fault has ended. */
+const AFTERMATH_MS = 1500
+
+export async function torture(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
+  const isTemporary = options.data === null
+  const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-torture-'))
+  if (existsSync(directory) && readdirSync(directory).length > 0)
+    throw new TortureRefusal(`--data ${directory}: the directory is not empty`)
+  mkdirSync(directory, { recursive: true })
+  let testbed: Testbed | null = null
+  const remove = () => {
+    if (isTemporary) rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
+  }
+  try {
+    testbed = await prepareTestbed({
+      directory,
+      names: namesOf(options),
+      faults: options.faults ?? FAULT_KINDS,
+      transport: options.transport,
+    })
+    process.on('exit', remove) // registered last, so the disks are unmounted before it runs
+    talk.signal.throwIfAborted()
+    const faults = allowedFaults(options, testbed, talk)
+    const missing = missingPackage('ioredis')
+    if (missing !== null) talk.say(`without clients of Redis: ${missing}`)
+    return await onTestbed(options, { directory, testbed, faults }, talk)
+  } finally {
+    await testbed?.close()
+    process.off('exit', remove)
+    remove()
+  }
+}
+
+/** Names of the processes, as `layOutCluster` gives them. */
+const namesOf = ({ coordinators, servers }: TortureOptions) => [
+  ...Array.from({ length: coordinators }, (_, i) => `coordinator-${i + 1}`),
+  ...Array.from({ length: servers }, (_, i) => `n${i + 1}`),
+]
+
+function allowedFaults({ faults }: TortureOptions, { refused }: Testbed, { say }: TortureTalk): FaultKind[] {
+  for (const [kind, reason] of refused) {
+    if (faults?.includes(kind)) throw new TortureRefusal(`--faults ${kind}: not here: ${reason}`)
+    if (faults === null) say(`without ${kind}: ${reason}`)
+  }
+  return (faults ?? FAULT_KINDS).filter((kind) => !refused.has(kind))
+}
+
+interface Stage {
+  readonly directory: string
+  readonly testbed: Testbed
+  readonly faults: readonly FaultKind[]
+}
+
+async function onTestbed(options: TortureOptions, stage: Stage, talk: TortureTalk): Promise<TortureResult> {
+  const { chains, servers, coordinators, transport, entry } = options
+  const cluster = await layOutCluster({
+    directory: stage.directory,
+    entry,
+    coordinators,
+    servers,
+    chains,
+    transport,
+    replication: Math.min(REPLICATION_MAX, servers),
+    sessionTimeoutMs: SESSION_TIMEOUT_MS,
+    redis: 'cluster',
+    site: stage.testbed.site,
+  })
+  const end = () => void cluster.kill()
+  talk.signal.addEventListener('abort', end)
+  try {
+    for (const process of cluster.processes) process.start()
+    await untilWhole(cluster, talk.signal)
+    talk.say(
+      `${coordinators} coordinators and ${servers} servers with ${chains} chains are up; faults: ${stage.faults.join(', ')}; seed ${options.seed}`,
+    )
+    return await checked(options, cluster, await suffered(options, stage, cluster, talk), talk)
+  } catch (error) {
+    talk.signal.throwIfAborted() // errors are expected after an abort
+    const out = options.out ?? mkdtempSync(join(tmpdir(), 'catenary-torture-out-'))
+    cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
+    throw new Error(`the torture could not be ended: ${(error as Error).message}; all logs: ${out}`, {
+      cause: error,
+    })
+  } finally {
+    talk.signal.removeEventListener('abort', end)
+    await cluster.kill()
+  }
+}
+
+interface Suffered {
+  readonly history: HistoryRecorder
+  readonly nemesis: Nemesis
+  readonly problems: string[]
+  readonly whole: { readonly fromUs: number; readonly toUs: number }
+}
+
+/**
+ * The main phase of a run: clients work during the faults, the cluster heals and recovers, and every key is
+ * read.
+ */
+async function suffered(
+  options: TortureOptions,
+  { testbed, faults }: Stage,
+  cluster: LocalCluster,
+  talk: TortureTalk,
+): Promise<Suffered> {
+  const { seed, durationMs, clients, servers, coordinators, chains } = options
+  const rng = new Rng(seed)
+  const timeUs = () => Math.round(performance.now() * 1000)
+  const history = new HistoryRecorder({
+    get nowUs() {
+      return timeUs()
+    },
+  })
+  const plan = planFaults({
+    rng: rng.fork('plan'),
+    durationMs,
+    faults,
+    servers,
+    coordinators,
+    chains,
+    sessionTimeoutMs: SESSION_TIMEOUT_MS,
+  })
+  const load = await Load.start(cluster, { history, rng: rng.fork('load'), clients, durationMs })
+  const operator = new LocalOperator(cluster)
+  talk.signal.addEventListener('abort', () => void operator.close())
+  const nemesis = new Nemesis({ cluster, operator, testbed, rng: rng.fork('victims'), timeUs, say: talk.say })
+  const problems: string[] = []
+  const fromUs = timeUs()
+  const endsAt = performance.now() + durationMs
+  const ticker = setInterval(() => {
+    const left = Math.max(0, Math.round((endsAt - performance.now()) / 1000))
+    talk.progress(
+      `${left} s left, ${history.operations} operations, ${nemesis.inflicted.length} of ${plan.length} faults`,
+    )
+  }, PROGRESS_MS)
+  try {
+    await nemesis.run(plan, durationMs, talk.signal)
+    await sleep(Math.max(0, endsAt - performance.now()), undefined, { signal: talk.signal })
+    const healedAt = performance.now()
+    await operator.untilSlotsRest().catch((error: Error) => problems.push(error.message))
+    await untilWhole(cluster, talk.signal).catch((error: Error) => problems.push(error.message))
+    talk.signal.throwIfAborted()
+    talk.say(`healed; full strength after ${((performance.now() - healedAt) / 1000).toFixed(1)} s`)
+    await sleep(AFTERMATH_MS, undefined, { signal: talk.signal })
+    await load.stop()
+    const toUs = timeUs()
+    if (!(await load.readBack(talk.signal))) problems.push('not every key can be read at the end')
+    await load.readBackAtServers(talk.signal)
+    problems.push(...nemesis.stumbles, ...findStumbles(cluster, nemesis.metFullDisks))
+    return { history, nemesis, problems, whole: { fromUs, toUs } }
+  } finally {
+    clearInterval(ticker)
+    await Promise.all([load.close(), operator.close()])
+  }
+}
+
+/**
+ * Waits until the cluster has fully recovered. Stops waiting if the run is aborted, because recovery may then
+ * never happen.
+ */
+function untilWhole(cluster: LocalCluster, signal: AbortSignal): Promise<void> {
+  const stopped = new Promise<never>((_, reject) => {
+    if (signal.aborted) reject(new Error('stopped'))
+    signal.addEventListener('abort', () => reject(new Error('stopped')), { once: true })
+  })
+  return Promise.race([cluster.untilWhole({ timeoutMs: WHOLE_TIMEOUT_MS }), stopped])
+}
+
+async function checked(
+  options: TortureOptions,
+  cluster: LocalCluster,
+  { history, nemesis, problems, whole }: Suffered,
+  talk: TortureTalk,
+): Promise<TortureResult> {
+  await cluster.stop()
+  const { events } = history
+  talk.say(`checking ${history.operations} operations`)
+  const verdict = await checkHistory(events, {
+    signal: talk.signal,
+    progress: (count, all) => talk.progress(`checked ${count} of ${all} groups of keys`),
+  })
+  const isClean = verdict.conclusion === 'linearizable' && problems.length === 0
+  const out = options.out ?? (isClean ? null : mkdtempSync(join(tmpdir(), 'catenary-torture-out-')))
+  if (out !== null) {
+    mkdirSync(out, { recursive: true })
+    const about = { seed: options.seed, command: options.command }
+    const doubtful = doubtfulIn(verdict)
+    writeHistory(join(out, 'history.ndjson'), events, about)
+    for (const [i, { operations }] of doubtful.entries())
+      writeHistory(join(out, `part-${i + 1}.ndjson`), eventsOf(events, operations), about)
+    if (doubtful.length > 0) writePage(join(out, 'page.html'), verdict, options)
+    cpSync(cluster.logDirectory, join(out, 'logs'), { recursive: true })
+  }
+  return { figures: faultFigures(events, nemesis.inflicted, whole), checked: verdict, problems, out }
+}
