@@ -30,7 +30,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: Outbox): vo
   updateLinks(replica, out)
   out.note(`epoch ${config.epoch}: ${describe(config)}; this replica is ${roleOf(replica)}`)
   // Before it answers anything, a new tail commits every entry that the old tail may have committed.
-  // Rule: new-tail-shows-first
+  // Mutant: new-tail-shows-first
   recommit(replica, out)
   hooks.afterConfig(replica, previous, out)
 }
@@ -152,7 +152,7 @@ export function suspectNeighbours(replica: Replica): void {
 export function onSessionLost(replica: Replica, out: Outbox): void {
   replica.alive = false
   replica.leaseUntil = asMillis(0)
-  // Rule: session-outlives-its-server
+  // Mutant: session-outlives-its-server
   retire(replica, 'lost its coordinator session', out)
 }
 

@@ -179,7 +179,7 @@ export function onLinkRequest(replica: Replica, from: ServerId, message: LinkReq
     attempt: message.attempt,
     from: start,
     transfer: snapshot?.transfer ?? 0,
-    // Rule: handoff-to-commit
+    // Mutant: handoff-to-commit
     last: log.last,
     serving: replica.serving,
   }

@@ -39,7 +39,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
     out.note(`${from} sends entries that do not follow each other: links again`)
     return relinkUpstream(replica, out)
   }
-  // Rule: gap-ignored
+  // Mutant: gap-ignored
   if (message.previous.seq > log.last) {
     out.note(`lacks entries ${log.last + 1} to ${message.previous.seq}: links again`)
     return relinkUpstream(replica, out)
@@ -130,7 +130,7 @@ export function relinkUpstream(replica: Replica, out: Outbox): void {
     replica.upstream = null
     return
   }
-  // Rule: forget-upstream
+  // Mutant: forget-upstream
   replica.upstream = {
     server: source.server,
     incarnation: source.incarnation,
@@ -218,7 +218,7 @@ function dropAbove(replica: Replica, { from }: LinkAccept, out: Outbox): void {
     () =>
       `${replica.chain} at ${replica.self}: link from ${from.epoch}/${from.seq}, log ends at ${log.last}, commit ${log.commit.seq}`,
   )
-  // Rule: no-truncation
+  // Mutant: no-truncation
   if (from.seq === log.last) return
   out.note(`drops ${log.last - from.seq} dirty entries above ${from.seq} that its predecessor does not hold`)
   log.truncate(from.seq)
@@ -249,9 +249,9 @@ function holdsTarget(replica: Replica): boolean {
   if (upstream === null || upstream.target === null || replica.incoming !== null) return false
   // A failed old tail may have committed every entry that was durable at all upstream members. So a new tail
   // must not serve before it knows the last such entry. It learns that from the predecessor's first `append`.
-  // Rule: heir-not-told
+  // Mutant: heir-not-told
   if (!upstream.told) return false
-  // Rule: no-handoff
+  // Mutant: no-handoff
   return durableOf(replica) >= upstream.target
 }
 

@@ -32,7 +32,7 @@ export function strongRead(replica: Replica, read: ClientRead, out: Outbox, hold
   if (mayAnswerHere(replica, read.command)) return answerHere(replica, read, out, holder)
   // The read must not join a query that is already in flight, because the tail may have replied before the
   // read began.
-  // Rule: share-query-in-flight
+  // Mutant: share-query-in-flight
   replica.waitingReads.push(waitingReadOf(replica, read, newestMet(replica, read.command)))
 }
 
@@ -42,9 +42,9 @@ export function strongRead(replica: Replica, read: ClientRead, out: Outbox, hold
  * committed ones.
  */
 export function mayAnswerHere(replica: Replica, command: ReadCommand): boolean {
-  // Rule: no-lease-check
+  // Mutant: no-lease-check
   if (!isLeaseValid(replica)) return false
-  // Rule: backup-reads-as-tail
+  // Mutant: backup-reads-as-tail
   const hasNewestCommit = isTail(replica) && !replica.hasPrimary
   return hasNewestCommit || !touchesDirty(replica, command)
 }
@@ -52,7 +52,7 @@ export function mayAnswerHere(replica: Replica, command: ReadCommand): boolean {
 function touchesDirty(replica: Replica, command: ReadCommand): boolean {
   if (!replica.log.hasDirtyKeys) return false
   if (command.type !== 'scan') {
-    // Rule: dirty-reads
+    // Mutant: dirty-reads
     for (const key of command.keys) if (replica.log.isDirty(key)) return true
     return false
   }
@@ -102,7 +102,7 @@ export function answerClean(replica: Replica, read: Answerable, out: Outbox, hol
   const at = hooks.admitCleanRead(replica, read, out)
   if (at === null) return
   if (command.type !== 'get') return hooks.answerOtherRead(replica, read, at, out)
-  // Rule: expired-key-hidden
+  // Mutant: expired-key-hidden
   const values = valuesOf(replica, command.keys, (key) => store.get(key))
   if (values === null) return out.reply(request, tooLarge(replica))
   const answer = hooks.admitAnswer(replica, read, { type: 'values', values, committed: true, at }, holder)
@@ -140,12 +140,12 @@ export const waitingReadOf = (
  */
 function newestMet(replica: Replica, command: ReadCommand): Seq | undefined {
   const { log } = replica
-  // Rule: acks-answer-without-lease
+  // Mutant: acks-answer-without-lease
   if (!isLeaseValid(replica)) return undefined
   let newest = 0
   for (const key of command.type === 'scan' ? log.dirtyKeys() : command.keys) {
     if (command.type === 'scan' && !key.startsWith(command.prefix)) continue
-    // Rule: acks-answer-too-early
+    // Mutant: acks-answer-too-early
     newest = Math.max(newest, log.newestDirtyVersion(key)?.seq ?? 0)
   }
   return asSeq(newest)
@@ -217,9 +217,9 @@ export function onVersionQuery(replica: Replica, from: ServerId, query: number, 
  * without it.
  */
 export function isSurelyMember(replica: Replica): boolean {
-  // Rule: tail-without-lease
+  // Mutant: tail-without-lease
   if (!isLeaseValid(replica)) return false
-  // Rule: leaving-tail-answers
+  // Mutant: leaving-tail-answers
   if (selfMember(replica)?.leaving !== false) return false
   return replica.serving
 }
@@ -231,7 +231,7 @@ export function isSurelyMember(replica: Replica): boolean {
 export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: Outbox): void {
   const { query } = replica
   if (query?.id !== id || query.kind !== 'version') return // the query was cancelled
-  // Rule: asker-does-not-look-again
+  // Mutant: asker-does-not-look-again
   const hasLease = isLeaseValid(replica)
   if (commit === null || !hasLease) {
     // Ask again with a barrier, which relies on epochs and needs no lease.

@@ -339,7 +339,7 @@ export function selfMember(replica: Replica): Member | null {
   if (config === null || !replica.alive) return null
   if (selfCache.config === config && selfCache.incarnation === incarnation) return selfCache.member
   const named = memberOf(config, replica.self)
-  // Rule: earlier-incarnation-counts
+  // Mutant: earlier-incarnation-counts
   const member = named?.incarnation === incarnation ? named : null
   replica.selfCache = { config, incarnation, member }
   return member
@@ -389,7 +389,7 @@ export const durableOf = (replica: Replica): Seq =>
     : NO_SEQ
 
 /** Returns the last seq that is durable here and at every upstream member. */
-// Rule: own-durable-only
+// Mutant: own-durable-only
 export const chainDurableOf = (replica: Replica): Seq =>
   isHead(replica) ? durableOf(replica) : asSeq(Math.min(durableOf(replica), replica.upstreamDurable))
 

@@ -179,7 +179,7 @@ export function passesFence(
   out: Outbox,
 ): message is Exclude<ChainMessage, { type: 'config-request' }> {
   const epoch = config?.epoch ?? asEpoch(0)
-  // Rule: no-fence
+  // Mutant: no-fence
   const isOld = message.epoch < epoch
   if (message.type === 'config-request' || isOld) {
     if (config !== null && isOld) out.send(from, { type: 'config', epoch, config })

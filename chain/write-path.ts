@@ -32,7 +32,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: Outbox): void
   if (change === null) return
 
   appendAtHead(replica, change, out)
-  // Rule: never-unsaid
+  // Mutant: never-unsaid
   answerOnCommit(replica, replica.log.last, { request: write.request, result: outcome.result })
   replica.counters.writes++
 }

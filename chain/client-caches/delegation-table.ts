@@ -78,7 +78,7 @@ export class Delegations {
    * that writes a key which a client still caches.
    */
   get freeUpTo(): Seq {
-    // Rule: write-does-not-wait
+    // Mutant: write-does-not-wait
     if (this.#awaited.size > 0) for (const { awaitedBy } of this.#awaited) return asSeq(awaitedBy - 1)
     return FREE
   }

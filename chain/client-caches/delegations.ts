@@ -50,7 +50,7 @@ export function delegate(
   const { delegations, limits, log, nowMs, leaseUntil } = replica
   // Never let a client cache a dirty key, because the key is about to change. The check is needed at the
   // tail, which answers reads of dirty keys by itself.
-  // Rule: dirty-key-delegated
+  // Mutant: dirty-key-delegated
   if (log.isDirty(key)) return null
   if (log.isDirty(GIVEN_KEY) || delegations.count >= limits.delegationsMax) return null
   if (touchesGiven(replica, command)) return null // the key is moving to another chain

@@ -51,7 +51,7 @@ export function noteDirtyParts({ collections, log }: Replica): void {
 export function withTombstones(replica: Replica, { writes, copied }: Change): readonly Write[] {
   // An entry that copies keys from another chain needs no new tombstones (records of deleted collections).
   // The other chain's tombstones are copied like any other key.
-  // Rule: hashes-without-tombstones
+  // Mutant: hashes-without-tombstones
   const mayEndCollections =
     copied === undefined &&
     (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))

@@ -41,7 +41,7 @@ export function tombstonesFor(writes: readonly Write[], newest: (key: Key) => Ve
     const tombstone = tombstoneOf(key, root.born)
     written ??= new Set(writes.flatMap(({ key }) => (isReserved(key) ? [partIn(key)?.siblings ?? null] : [])))
     // The same entry may have unpacked the collection before it deleted it.
-    // Rule: unpacked-without-tombstone
+    // Mutant: unpacked-without-tombstone
     const isUnpacked = written.has(partsIn(tombstone))
     const hasParts = !root.isPacked || isUnpacked
     if (hasParts || written.size > 0)

@@ -62,7 +62,7 @@ export function deleteTrimmedParts(replica: Replica, out: Outbox): boolean {
   // 1. A trim cuts off the end of a list.
   // 2. A push writes one of the trimmed parts again, and has not committed yet.
   // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
-  // Rule: trims-see-the-clean-store
+  // Mutant: trims-see-the-clean-store
   const keys: TrimView = {
     newest: (key) => newestOf(replica, key),
     newestFrom: (options) => newestPage(replica, options, (key) => log.newestDirtyVersion(key)).items,

@@ -73,7 +73,7 @@ export function awaitsVerdict(replica: Replica, read: Answerable, seen: readonly
 function holdsBackForExpired(replica: Replica, read: Answerable, seen: readonly StoredItem[]): boolean {
   const wallMs = timeOf(replica, read)
   const expired = seen.filter((item) => isExpired(item, wallMs))
-  // Rule: expired-key-shown
+  // Mutant: expired-key-shown
   if (expired.length === 0) return false
   const { request, command, options, verdictAtWallMs } = read
   const isOwn = verdictAtWallMs === undefined ? null : ownKeys(replica)

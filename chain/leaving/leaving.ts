@@ -89,7 +89,7 @@ const hasYielded = ({ config, wasHead }: Previous): boolean => wasHead && config
 
 /** Whether the new configuration has replaced this head while it had dirty entries. */
 export function isOvertaken(replica: Replica, previous: Previous): boolean {
-  // Rule: overtaken-head-serves
+  // Mutant: overtaken-head-serves
   const isAhead = replica.isOvertaken || (hasYielded(previous) && replica.log.dirtyCount > 0)
   return isAhead && selfMember(replica) !== null && !isHead(replica)
 }

@@ -12,7 +12,7 @@ import { type AllKeys, refuseUsed, UsedKeys } from './undeclared-keys.ts'
 
 /** Runs a program at the head, and notes in the context which keys it has used. */
 export function runProgram(replica: Replica, call: Call, context: WriteContext): ProgramOutcome {
-  // Rule: programs-see-the-clean-store
+  // Mutant: programs-see-the-clean-store
   const run = new ProgramRun(replica, call, context)
   const outcome = replica.programRunner(call, run)
   context.usedKeys = run.all

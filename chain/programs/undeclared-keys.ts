@@ -33,7 +33,7 @@ export class UsedKeys implements UndeclaredKeys {
     return slotsIn(this.#config?.slots ?? []) === SLOT_COUNT
   }
 
-  // Rule: undeclared-keys-unchecked
+  // Mutant: undeclared-keys-unchecked
   use(key: Key): void {
     this.#keys ??= new Set(this.#call.keys)
     this.#keys.add(key)

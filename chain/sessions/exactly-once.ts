@@ -31,7 +31,7 @@ export function answerRetry(
   const { session, requestNumber } = identity
   const dirtySessions = dirtySessionsOf(replica)
   const results = replica.store.results(session)
-  // Rule: borrowed-sessions
+  // Mutant: borrowed-sessions
   const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)
   if (dirtySessions.isExpiring(session) || sessionOwner !== owner) {
     // The session may have expired, may never have existed, or may belong to another user. Give the same
@@ -41,7 +41,7 @@ export function answerRetry(
     return true
   }
   replica.clientSessions.heard.set(session, replica.nowMs)
-  // Rule: forget-dirty-requests
+  // Mutant: forget-dirty-requests
   const dirty = dirtySessions.seqOf(session, requestNumber)
   if (dirty !== null) {
     const result = replica.log.entryAt(dirty)?.origin?.result
@@ -53,7 +53,7 @@ export function answerRetry(
     answerOnCommit(replica, dirty, { request, result })
     return true
   }
-  // Rule: forget-first-results
+  // Mutant: forget-first-results
   const first = results?.result(requestNumber) ?? null
   if (first !== null) {
     out.reply(request, first)
@@ -87,7 +87,7 @@ function answerBehindEntry(replica: Replica, write: ClientWrite, answer: Failure
  * result. It is used to answer a retry. Returns null if the write has no session.
  */
 export function originOfWrite({ identity }: ClientWrite, result: WriteResult): Origin | null {
-  // Rule: forgets-never
+  // Mutant: forgets-never
   return identity === null ? null : originOf(identity, result)
 }
 

@@ -12,7 +12,7 @@ import type { Replica } from '../state.ts'
 import { dirtySessionsOf } from './session-state.ts'
 
 /** Refuses a write unless this head has all writes that must precede it, committed or not. */
-// Rule: write-overtakes
+// Mutant: write-overtakes
 export function refuseOutOfOrder(replica: Replica, identity: RequestIdentity | null): Failure | null {
   if (identity?.after === undefined) return null
   const { log, store } = replica

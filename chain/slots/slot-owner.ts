@@ -94,7 +94,7 @@ export function refusedForSlots(
   command = asked.command,
 ): boolean {
   if (refusedAsForeign(replica, asked, out, command)) return true
-  // Rule: writes-after-giving-up
+  // Mutant: writes-after-giving-up
   if (!touchesGiven(replica, command)) return false
   park(replica, asked.request, notHere(replica))
   return true
@@ -108,9 +108,9 @@ function refusedAsForeign(replica: Replica, asked: ClientRequest, out: Outbox, c
   const { config } = replica
   if (config === null || !hasMoves(config)) return false
   const keys = keysOfCommand(command)
-  // Rule: takes-early, trusts-its-log
+  // Mutant: takes-early, trusts-its-log
   const ownsKeys = command.type === 'scan' || keys.every((key) => rangesHave(config.slots, slotOf(key)))
-  // Rule: scan-ignores-moves
+  // Mutant: scan-ignores-moves
   const hasOtherMap =
     command.type === 'scan' && command.lastMove !== undefined && command.lastMove !== lastMoveOf(config)
   if (ownsKeys && !hasOtherMap) return false
@@ -131,10 +131,10 @@ export function versionToRead(
   command = read.command,
 ): Seq | null {
   if (refusedAsForeign(replica, read, out, command)) return null
-  // Rule: give-up-is-clean
+  // Mutant: give-up-is-clean
   if (!touchesGiven(replica, command)) return committedVersion(replica)
   const version = versionOfGiven(replica, command)
-  // Rule: reads-after-giving-up
+  // Mutant: reads-after-giving-up
   const { isConfirmed } = read
   if (version !== null && isConfirmed) return version
   if (version === null) park(replica, read.request, notHere(replica))

@@ -45,7 +45,7 @@ export function sendSlotsQuery({ config, slots, parked }: Replica, out: Outbox):
  */
 export function onSlotsQuery(replica: Replica, from: ServerId, asked: SlotsQuery, out: Outbox): void {
   const { epoch, query } = asked
-  // Rule: unwritten-after-taking
+  // Mutant: unwritten-after-taking
   const move = replica.config?.moving
   if (move?.number !== asked.move || move.to !== replica.chain || !isSurelyMember(replica)) return
   out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })

@@ -19,7 +19,7 @@ import { STATE_KEY, slotStateOf } from './slot-records.ts'
  */
 export function keepSlots(replica: Replica, out: Outbox): void {
   const { slots } = replica
-  // Rule: deleted-before-durable
+  // Mutant: deleted-before-durable
   const isOnDisk = out.isSynced?.() === true
   const part = wholePart(replica, isOnDisk)
   if (part?.move === slots.kept?.move && part?.epoch === slots.kept?.epoch) return
@@ -54,7 +54,7 @@ function wholePart(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
 export function tookOf({ slots: { kept } }: Replica): ReplicaReport['took'] {
   if (kept === null) return undefined
   const { isOnDisk, ...took } = kept
-  // Rule: results-not-durable
+  // Mutant: results-not-durable
   return isOnDisk ? took : undefined
 }
 

@@ -45,7 +45,7 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
   if (message.upTo !== null || replica.slots.copied?.move !== move.number)
     replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
   const given = newestGiven(replica)
-  // Rule: map-first
+  // Mutant: map-first
   if (given !== null && replica.log.isDirty(GIVEN_KEY)) {
     // Hold the other chain's request until the entry that stops our writes to the slots has committed. The
     // reply can then be the last page of the copy.
@@ -56,7 +56,7 @@ export function onSlotsRequest(replica: Replica, from: ServerId, message: SlotsR
     return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, message.upTo))
   const page = pageFor(replica, message, move.slots)
   const isUpToDate = page.hasAll && message.hasAll && page.upTo?.seq === replica.log.commit.seq
-  // Rule: whole-before-given-up
+  // Mutant: whole-before-given-up
   const hasGivenUp = given !== null
   if (isUpToDate && given === null) replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
   const isHeld = isUpToDate && !hasGivenUp && waitsForOrder(replica, message)
@@ -121,7 +121,7 @@ export function answerHeldRequest(replica: Replica, out: Outbox): void {
 export function giveUpOnOrder(replica: Replica, out: Outbox): void {
   const move = replica.config?.moving
   if (move?.from !== replica.chain || !isHead(replica) || !replica.serving) return
-  // Rule: gives-up-by-itself
+  // Mutant: gives-up-by-itself
   const isOrdered = move.handover === true
   if (!isOrdered || newestGiven(replica) !== null) return
   replica.slots.caughtUp = null

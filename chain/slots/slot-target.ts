@@ -88,7 +88,7 @@ export function askForSlots(replica: Replica, out: Outbox): void {
 export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): void {
   const { slots, config } = replica
   const move = config?.moving
-  // Rule: page-of-another-incarnation, take-twice
+  // Mutant: page-of-another-incarnation, take-twice
   if (page.askedIn !== config?.epoch) return
   if (slots.pageRequest?.id !== page.request || !slots.pageRequest.isOpen || move?.to !== replica.chain)
     return
@@ -118,7 +118,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: Outbox): voi
   }
   // After the last page, raise the offset between seqs and versions. Every new write must get a higher
   // version than the copied keys had in their old chain.
-  // Rule: versions-go-back
+  // Mutant: versions-go-back
   const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
   writeState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
@@ -182,7 +182,7 @@ export function sweepSlots(replica: Replica, out: Outbox): void {
   // Delete only keys whose slots the configuration does not list for this chain. It is not enough that the
   // chain has stopped writing a slot: until a configuration names a new owner, the keys here are the only
   // valid copy.
-  // Rule: deleted-before-moved
+  // Mutant: deleted-before-moved
   const owned = config.slots
   const isForeign = ({ key }: StoredItem) => {
     const slot = slotOfStored(key)

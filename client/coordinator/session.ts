@@ -293,7 +293,7 @@ export class CoordinatorSession {
     this.#setState('connected')
   }
 
-  // Rule: watches-lost-on-the-way
+  // Mutant: watches-lost-on-the-way
   #setWatches(portion: WatchPortion): void {
     // Prefer the older request `setWatches`. Only persistent watches need `setWatches2`, which ZooKeeper
     // supports only since version 3.6.

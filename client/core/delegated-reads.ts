@@ -150,7 +150,7 @@ function prolong(
   const untilMs = sentAtMs + ms * (1 - DRIFT_BOUND) - UNNOTICED_SLEEP_MS
   if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
   const known = delegations.get(nameOf(server, chain))
-  // Rule: lost-recall-forgotten
+  // Mutant: lost-recall-forgotten
   const hasAllRecalls = known?.recalls === recalls
   if (known !== undefined && known.untilMs > nowMs && hasAllRecalls) {
     known.untilMs = Math.max(known.untilMs, untilMs)
@@ -174,7 +174,7 @@ export function onRecall(
 ): void {
   const time = state.delegations.get(nameOf(from, chain))
   if (time !== undefined) time.recalls++
-  // Rule: recall-ignored
+  // Mutant: recall-ignored
   state.cache?.take(key)
   out.send(from, { type: 'returned', call, chain, key })
 }

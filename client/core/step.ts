@@ -476,7 +476,7 @@ function onClose(state: ClientState, out: ClientOutbox): void {
 /** Returns the monotonic time. If the machine was suspended, this first empties the read cache. */
 export function readClock(state: ClientState, clock: SleepWatch, out: ClientOutbox): Millis {
   const nowMs = asMillis(clock.nowMs())
-  // Rule: cache-survives-suspension
+  // Mutant: cache-survives-suspension
   if (clock.wokeAtMs > state.sleptAtMs) step(state, { type: 'slept', nowMs }, out)
   return nowMs
 }

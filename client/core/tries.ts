@@ -78,7 +78,7 @@ function findChain(
   // The key may have moved to another chain while an earlier attempt of this write is unanswered. The new
   // chain does not know that attempt, so it could apply the write a second time. So first send a `settle`
   // command, which asks the old chain whether it has applied the write.
-  // Rule: retry-elsewhere
+  // Mutant: retry-elsewhere
   request.settles = isMoved && request.sessionId !== null && mayHaveHappened(request)
   if (request.settles && state.routing.endOf(request.chain) !== null) {
     const message = `${request.chain} has been removed, and with it what became of an earlier try`
@@ -98,7 +98,7 @@ function findChain(
  * Assigns a request to a chain. A write loses its request number, and will get a new one in the session with
  * that chain. It keeps its order relative to the client's other writes.
  */
-// Rule: order-ends-at-chain
+// Mutant: order-ends-at-chain
 function assignToChain(state: ClientState, request: Request, chain: ChainId): void {
   dropIdentity(state, request)
   request.chain = chain

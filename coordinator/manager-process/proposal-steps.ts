@@ -19,7 +19,7 @@ export function stepsOf(proposal: Proposal, { options, version }: FoundCluster):
   // znodes were lost and created again, the new chain znode may have the old one's version by chance.
   const steps: MultiStep[] = [{ type: 'check', path: PATHS.cluster, version }]
   // Another manager may have lifted the fence of a dropped member, which may have a new lease since.
-  // Rule: drop-ignores-fence
+  // Mutant: drop-ignores-fence
   for (const fence of fenced)
     steps.push({ type: 'check', path: fencePath(fence.server), version: fence.version })
   if (expectedVersion === -1)

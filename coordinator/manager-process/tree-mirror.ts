@@ -176,7 +176,7 @@ export class TreeMirror {
     }
   }
 
-  // Rule: lease-read-before-fence
+  // Mutant: lease-read-before-fence
   async #readLease(server: ServerId): Promise<number> {
     const znode = await this.#read(leasePath(server), 'also when missing')
     return znode === null ? LEASE_MS_MAX : this.#saidBy(znode, statedMsFromJson)

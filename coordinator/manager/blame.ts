@@ -36,7 +36,7 @@ export function worstCharge(chain: ChainCase): Charge | null {
   const members = activeMembers(view, config)
   const carriers = members.filter((one) => one.serving && !isHung(view, one) && !refuser(view, members, one))
   const living = members.filter((one) => one.serving && !refuser(view, members, one))
-  // Rule: last-member-blamed
+  // Mutant: last-member-blamed
   const hasOther = (servers: readonly Member[], member: Member) => servers.some((other) => other !== member)
   for (const member of members) {
     const by = refuser(view, members, member)
@@ -44,7 +44,7 @@ export function worstCharge(chain: ChainCase): Charge | null {
   }
   const replaceable = members.filter((member) => hasOther(carriers, member))
   const hung = replaceable.find((member) => isHung(view, member))
-  // Rule: hung-member-stays
+  // Mutant: hung-member-stays
   if (hung) return hungCharge(chain, hung)
   if (members.some((one) => members.some((other) => isCut(view, one, other))))
     return silenceCharge(chain, members, replaceable)
@@ -134,7 +134,7 @@ const hungCharge = <Who extends Joiner>(chain: ChainCase, who: Who): Charge<Who>
  * Charges the member that most other members cannot reach. On a tie, it is the one that is cut off from more
  * servers, spares included, and then the successor. A frozen member accuses nobody, so its accusers are safe.
  */
-// Rule: cut-off-member-stays
+// Mutant: cut-off-member-stays
 function silenceCharge(
   chain: ChainCase,
   members: readonly Member[],

@@ -54,7 +54,7 @@ const RULES: readonly Rule[] = [
 
 /** Returns the next change for one chain, or null if there is nothing to do now. */
 export function nextChange(chain: ChainCase): Change | null {
-  // Rule: last-one-dropped
+  // Mutant: last-one-dropped
   if (chain.liveServing.length === 0) return markServing(chain) ?? comeBack(chain)
   for (const rule of RULES) {
     const change = rule(chain)
@@ -98,7 +98,7 @@ function tendJoiner(chain: ChainCase): Change | null {
   if (stayingMembers(chain).length >= wantedOf(chain) && !replacesMember(chain, joining))
     return cancel('is no longer needed')
   if (said !== 'synced') return null
-  // Rule: joiner-serves-at-once
+  // Mutant: joiner-serves-at-once
   const appended = { ...joining, serving: false, leaving: false }
   return {
     step: 'append',

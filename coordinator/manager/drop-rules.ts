@@ -92,7 +92,7 @@ function endsItsWork(chain: ChainCase, member: Member): boolean {
   if (!isOnPurpose || !isLive(view, member) || said === 'left' || said === 'failed') return false
   const isAccused = activeMembers(view, config).some(({ server }) => accuses(view, server, member.server))
   if (isAccused || isHung(view, member)) return false
-  // Rule: leaver-not-awaited
+  // Mutant: leaver-not-awaited
   return leavingForMs(chain, member) < state.limits.leaveMs
 }
 
@@ -108,6 +108,6 @@ function endsItsWork(chain: ChainCase, member: Member): boolean {
  */
 function silentMembers(chain: ChainCase, waitedMs: number): Member[] {
   if (waitedMs >= (chain.state.limits.signOfLifeMs ?? 2 * sessionTimeoutOf(chain.view))) return []
-  // Rule: no-sign-of-life
+  // Mutant: no-sign-of-life
   return chain.liveServing.filter((member) => !member.leaving && stateOf(chain, member) === undefined)
 }

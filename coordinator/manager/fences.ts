@@ -23,7 +23,7 @@ export function observeFences({ fences, nowMs }: ManagerView, { fencesSeen }: Pl
   // Forget a fence as soon as it is down. If somebody deletes its znode, the versions begin again.
   for (const [server, { version }] of fencesSeen) {
     const fence = fences.get(server)
-    // Rule: wait-of-an-earlier-fence
+    // Mutant: wait-of-an-earlier-fence
     const isSameRaise = fence?.isRaised === true && fence.version === version
     if (!isSameRaise) fencesSeen.delete(server)
   }
@@ -40,7 +40,7 @@ function leaseEndOf({ fences }: ManagerView, { fencesSeen }: PlannerState, serve
 
 /** Whether a server is fenced, and neither it nor a client's cache answers reads under its lease any more. */
 export function isLeaseOver(view: ManagerView, state: PlannerState, server: ServerId): boolean {
-  // Rule: dropped-under-its-lease
+  // Mutant: dropped-under-its-lease
   return view.nowMs >= leaseEndOf(view, state, server)
 }
 
@@ -65,7 +65,7 @@ export function throughFences(
     ready.push(fenced.length === 0 ? proposal : { ...proposal, fenced })
   }
   for (const proposal of ready) checkFenced(view, proposal)
-  // Rule: fence-never-lifted
+  // Mutant: fence-never-lifted
   const found = view.fences.keys()
   const fences = [...new Set([...wanted, ...found])]
     .filter((server) => wanted.has(server) !== (view.fences.get(server)?.isRaised ?? false))

@@ -36,7 +36,7 @@ export function dropBlamed(chain: ChainCase): Change | null {
  * Lets a leaving member stay if none of the others can carry the chain, and asks those to leave instead. Both
  * happen in one configuration, so that the old evidence cannot mark the same member again.
  */
-// Rule: last-carrier-leaves
+// Mutant: last-carrier-leaves
 export function keepCarrier(chain: ChainCase): Change | null {
   const { config, liveServing } = chain
   const others = servingOn(chain)
@@ -65,7 +65,7 @@ const couldCarry = (chain: ChainCase, member: Member): boolean =>
  * sessions had ended (see `comeBack`). With a weaker durability than `sync` the chain waits: a power cut may
  * have cost the restarted member writes that the others still have.
  */
-// Rule: restarted-member-waits
+// Mutant: restarted-member-waits
 export function replaceHung(chain: ChainCase): Change | null {
   const { liveServing, view } = chain
   if (view.options.durability !== 'sync' || !liveServing.every((member) => isHung(view, member))) return null
@@ -105,7 +105,7 @@ export function demoteSlow(chain: ChainCase): Change | null {
   const [charge] = activeMembers(view, config).flatMap((member) => slowCharge(chain, member) ?? [])
   if (charge === undefined || someoneLeaves(chain) || isStalled(view, config)) return null
   const { who } = charge
-  // Rule: slowness-below-two
+  // Mutant: slowness-below-two
   const isEnough = othersServing(chain, who).length >= SERVING_MIN
   const ask = who === headOf(config) ? release : leave
   if (isEnough) return { ...ask(chain, who, convict(chain, charge)), step: 'demote' }

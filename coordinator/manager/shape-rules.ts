@@ -59,7 +59,7 @@ export function replacesMember(chain: ChainCase, joiner: Joiner): boolean {
  * Members of the new head's site that are before it must get behind it, or the site would end up in two
  * pieces. They leave and join again, one at a time.
  */
-// Rule: rotation-without-yielding
+// Mutant: rotation-without-yielding
 export function moveHead(chain: ChainCase): Change | null {
   const { config, view } = chain
   const next = view.orders.heads.get(config.chain)

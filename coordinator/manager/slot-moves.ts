@@ -135,7 +135,7 @@ function goOn(
     [...(view.slotOrders ?? []), ...leftBehind(view, chains)].some(
       (order) => order.to === move.to && rangesHaveAll(order.slots, move.slots),
     )
-  // Rule: stalled-move-stays
+  // Mutant: stalled-move-stays
   const ifUnfinished = isOverdue ? 'cancel' : null
   const decision =
     decided ?? (isOrdered ? (isWhole(view, from.config, to.config, move) ? 'end' : ifUnfinished) : 'cancel')
@@ -170,7 +170,7 @@ function handover(view: ManagerView, from: Known, to: ChainConfig, move: SlotMov
   const { chain, epoch, moving, members } = config
   const head = headOf(config)
   if (moving?.handover || head === null) return null
-  // Rule: handover-before-caught-up
+  // Mutant: handover-before-caught-up
   const isCaughtUp =
     validReport(view.chains.get(chain)?.reports ?? [], config, head)?.caughtUp === move.number
   const areReady = [...members, ...to.members].every(
@@ -203,13 +203,13 @@ function decisionOf(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' |
  * slots on its disk. The reports count only if the giving chain's epoch has not changed since the handover.
  * Otherwise that chain may have lost the handover in a power cut, and accepted more writes to those slots.
  */
-// Rule: moved-before-whole
+// Mutant: moved-before-whole
 const isWhole = (view: ManagerView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
   [from, to].every((config) =>
     config.members.every((member) => {
       const took = validReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took
       if (took?.move !== move.number) return false
-      // Rule: map-without-epoch
+      // Mutant: map-without-epoch
       return took.epoch === from.epoch
     }),
   )

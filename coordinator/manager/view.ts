@@ -334,7 +334,7 @@ export const isInGrace = (view: ManagerView, { limits }: Pick<PlannerState, 'lim
  * 2. The manager writes epochs 18 and 19 of its own, for example for a server that joins.
  * 3. The servers register. None has seen an epoch above 19, so n3 may restore the chain without those writes.
  */
-// Rule: old-copy-outruns-servers
+// Mutant: old-copy-outruns-servers
 export function mayBeOldCopy(view: ManagerView, { limits }: Pick<PlannerState, 'limits'>): boolean {
   const { nowMs, foundAtMs } = view
   return foundAtMs !== undefined && nowMs - foundAtMs < (limits.graceMs ?? sessionTimeoutOf(view))

@@ -28,7 +28,7 @@ export class SessionKeeper {
   becomeLeader(nowMs: number): void {
     this.#leads = true
     this.#lookedMs = nowMs
-    // Rule: new-leader-keeps-no-clocks
+    // Mutant: new-leader-keeps-no-clocks
     this.#clock.restartAll(this.#sessions(), nowMs)
   }
 

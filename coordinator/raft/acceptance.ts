@@ -16,7 +16,7 @@ export function onAppendEntries(raft: Raft, from: MemberId, message: AppendEntri
   const outcome = conflictOf(raft, message) ?? accept(raft, message, out)
   // The reply waits for all pending disk writes, not only for those that this message caused. It also
   // acknowledges entries from earlier messages, and those must be durable too.
-  // Rule: acks-before-the-disk
+  // Mutant: acks-before-the-disk
   const afterWrite = afterAllWrites(raft)
   out.send(from, { type: 'append-reply', term: raft.term, round: message.round, outcome }, afterWrite)
 }
@@ -51,7 +51,7 @@ function accept(raft: Raft, { prevIndex, entries, commit }: AppendEntries, out: 
  * Counts how many of the message's entries are already in our log. These are skipped, not written again.
  * Otherwise a delayed message with old entries would truncate the newer entries that follow them.
  */
-// Rule: truncates-what-matches
+// Mutant: truncates-what-matches
 function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
   let held = 0
   for (const entry of entries) {

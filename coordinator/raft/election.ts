@@ -41,7 +41,7 @@ export function isUpToDate(
   candidate: { readonly lastTerm: Term; readonly lastIndex: LogIndex },
   log: RaftLog,
 ): boolean {
-  // Rule: longest-log
+  // Mutant: longest-log
   if (candidate.lastTerm !== log.lastTerm) return candidate.lastTerm > log.lastTerm
   return candidate.lastIndex >= log.last
 }
@@ -195,7 +195,7 @@ function startElection(raft: Raft, { transfer }: { readonly transfer: boolean },
 
 /** Handles a vote request of our own term. */
 export function onVoteRequest(raft: Raft, from: MemberId, request: VoteRequest, out: RaftOutbox): void {
-  // Rule: votes-twice
+  // Mutant: votes-twice
   const free = raft.votedFor === null || raft.votedFor === from
   const granted = free && raft.leader === null && isUpToDate(request, raft.log)
   if (granted) {

@@ -82,7 +82,7 @@ function answerConfirmed(raft: Raft, leader: Leader, out: RaftOutbox): void {
   const confirmed = reachedByQuorum(raft, (voter) =>
     voter === raft.self ? leader.round : (leader.progress.get(voter)?.round ?? 0),
   )
-  // Rule: reads-without-a-round
+  // Mutant: reads-without-a-round
   if (confirmed < confirming.round) return
   leader.reads.confirming = null
   for (const request of confirming.requests) answer(raft, request, confirming.index, out)

@@ -79,7 +79,7 @@ export function replicateTo(raft: Raft, leader: Leader, to: MemberId, out: RaftO
 }
 
 /** Sends a follower the commit index, unless it was sent one of at least `index`. */
-// Rule: read-waits-for-heartbeat
+// Mutant: read-waits-for-heartbeat
 export function announceCommit(raft: Raft, to: MemberId, index: LogIndex, out: RaftOutbox): void {
   if (raft.role.type !== 'leader') return
   const progress = raft.role.progress.get(to)
@@ -223,7 +223,7 @@ export function advanceCommit(raft: Raft, leader: Leader, out: RaftOutbox): void
     ),
   )
   if (reached <= raft.commit) return
-  // Rule: commits-older-terms
+  // Mutant: commits-older-terms
   if (raft.log.termAt(reached) !== raft.term) return
   commitUpTo(raft, reached, out)
   if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // their clients wait for the commit index

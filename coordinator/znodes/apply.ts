@@ -74,7 +74,7 @@ function applyCommand(tree: ZnodeTree, zxid: number, command: Command): Effects 
   if (op.type === 'expire-session') return finishSession(txn, null)
   if (!isOwner(session, owner)) return { err: ZK_ERRORS.SessionMoved }
   if (command.order <= session.order) return { status: 'ignored-duplicate' }
-  // Rule: gap-of-a-session
+  // Mutant: gap-of-a-session
   if (command.order > session.order + 1) return { status: 'ignored-gap' }
   session.order = command.order
   return applyRequest(txn, op)
@@ -153,7 +153,7 @@ function resumeSession(session: Session, owner: Owner | null, timeoutMs: number)
   // 2. The client connects to member 2, resumes S, and writes.
   // 3. The delayed command of connection 4 is committed.
   const newest = session.newestConnection.get(owner.member) ?? -1
-  // Rule: session-taken-back
+  // Mutant: session-taken-back
   if (owner.connection <= newest) return { err: ZK_ERRORS.SessionMoved }
   session.newestConnection.set(owner.member, owner.connection)
   session.owner = owner

@@ -268,7 +268,7 @@ export class RequestQueue {
     const { request } = item
     if (request === null) return
     if (isWriteRequest(request)) {
-      // Rule: writes-overtake-syncs
+      // Mutant: writes-overtake-syncs
       if (connection.syncs > 0) return
       this.#forward(connection, item, request)
     } else if (request.type === 'sync') {
@@ -298,7 +298,7 @@ export class RequestQueue {
     const inTurn = zxid === this.#tree.zxid && zxid > this.#firedZxid
     invariant('WatchBeforeRead', inTurn, () => `heard of ${zxid} at ${this.#tree.zxid}`)
     this.#firedZxid = zxid
-    // Rule: watch-after-reply
+    // Mutant: watch-after-reply
     for (const change of result.changes) this.#watches.fire(change, this.#notify)
     const asker =
       command.owner?.member === this.#member ? this.#connections.get(command.owner.connection) : undefined
@@ -380,7 +380,7 @@ export class RequestQueue {
    */
   #onOpened(connection: Connection, timeoutMs: number, result: ApplyResult): void {
     connection.opening = null
-    // Rule: session-of-a-lost-history
+    // Mutant: session-of-a-lost-history
     const hasSeenMore = result.zxid <= connection.zxid
     if (result.opened === 0n || hasSeenMore) {
       // Tell the client that its session has expired, unless the session has only moved to a newer

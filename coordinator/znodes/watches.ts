@@ -255,6 +255,6 @@ function missedEvent(
   changed: EventType,
 ): EventType | null {
   if (changedZxid === undefined) return EVENT_TYPES.deleted
-  // Rule: missed-events-not-told
+  // Mutant: missed-events-not-told
   return changedZxid > relativeZxid ? changed : null
 }

@@ -136,7 +136,7 @@ export function endSession(txn: Transaction): void {
       node !== undefined && node.ephemeralOwner === session.id && node.children.size === 0,
       () => `${path} is not an ephemeral of session ${session.id.toString(16)}`,
     )
-    // Rule: ephemerals-survive
+    // Mutant: ephemerals-survive
     removeNode(txn, path, node)
   }
   tree.sessions.delete(session.id)

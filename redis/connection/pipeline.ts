@@ -366,7 +366,7 @@ export class Pipeline {
   }
 
   /** Writes the replies of a batch, and remembers what the client has read. */
-  // Rule: multi-untracked
+  // Mutant: multi-untracked
   #show(batch: Batch, outcome: Outcome, reply: ReplyWriter): void {
     const listener = this.#listener
     const { requests, transaction } = batch

@@ -164,7 +164,7 @@ export class KeyspaceEvents implements ChangeListener {
     // Disconnect nobody if keyspace events are off. A subscriber of the pattern `*` then expects only
     // published messages, so it misses nothing.
     if (!changes.isSupported || !/[KE]/.test(this.classes)) return
-    // Rule: silent-subscriber
+    // Mutant: silent-subscriber
     for (const client of channels.eventSubscribers) client.giveUp(`it would miss keyspace events: ${reason}`)
   }
 

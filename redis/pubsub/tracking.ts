@@ -158,7 +158,7 @@ export class Tracking implements ChangeListener {
       const earlier = readers.get(reader)
       if (earlier === undefined) this.#readBytes += key.length + READER_BYTES
       // Keep the oldest read, because the client may still cache the reply of an earlier command on this key.
-      // Rule: second-read-hides-change
+      // Mutant: second-read-hides-change
       if (earlier === undefined || at < earlier) readers.set(reader, at)
     }
     while (this.#readBytes > this.#readBytesMax) {

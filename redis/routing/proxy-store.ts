@@ -155,7 +155,7 @@ export class ProxyStore implements RedisStore {
    * it never waits for the writes of another connection.
    */
   openLane(): WriteLane {
-    // Rule: proxy-reorders
+    // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
     return new ProxyLane({
       local: this.#local.openLane(),

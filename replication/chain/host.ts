@@ -49,7 +49,7 @@ export class ChainHost extends OutboxHost {
 
   override flush(): void {
     this.#heldUntilMs = null
-    // Rule: log-stays-held
+    // Mutant: log-stays-held
     this.server.log.release(this.chain)
     super.flush()
     this.#setAlarm()

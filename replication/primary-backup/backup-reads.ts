@@ -35,7 +35,7 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
   const { query } = replica
   if (query?.id !== id || commit === null) return // the query was cancelled, or is answered already
   replica.query = null
-  // Rule: backup-ignores-version
+  // Mutant: backup-ignores-version
   learnCommit(replica, commit, out)
   for (const read of query.reads) answerLater(replica, { isAsked: true, ...read }, out)
   answerCommitted(replica, out)

@@ -143,7 +143,7 @@ export function pumpLinks(state: PrimaryBackup, out: Outbox): void {
     const { downstream } = link
     if (downstream === null) continue
     const due = replica.nowMs - downstream.sentAt >= replica.limits.heartbeatMs
-    // Rule: backup-commits-first
+    // Mutant: backup-commits-first
     if (state.localReads) link.walDurable = replica.log.commit.seq
     else if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(state, server)
     pumpDownstream(link, out)

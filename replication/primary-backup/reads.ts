@@ -66,7 +66,7 @@ export function onClearedRead(state: PrimaryBackup, read: ClearedRead, out: Outb
  */
 const mayAnswer = (state: PrimaryBackup): boolean => isReadable(state) && isSurelyPrimary(state)
 
-// Rule: primary-without-lease
+// Mutant: primary-without-lease
 function isSurelyPrimary({ replica }: PrimaryBackup): boolean {
   return isSurelyMember(replica)
 }
@@ -75,7 +75,7 @@ function isSurelyPrimary({ replica }: PrimaryBackup): boolean {
  * Whether the primary has committed every entry that the former primary may have committed and returned to
  * clients.
  */
-// Rule: new-primary-answers-early
+// Mutant: new-primary-answers-early
 function isReadable({ replica, readableFrom }: PrimaryBackup): boolean {
   return replica.log.commit.seq >= readableFrom
 }
@@ -83,7 +83,7 @@ function isReadable({ replica, readableFrom }: PrimaryBackup): boolean {
 /** Takes a backup's version query. It is answered like a strong read, when the iteration ends. */
 export function onVersionQuery(state: PrimaryBackup, from: ServerId, query: number): void {
   // A query must not join the round in flight, because backups may have replied before its reads began.
-  // Rule: query-joins-round
+  // Mutant: query-joins-round
   const queries = state.waitingQueries
   if (isPrimary(state)) queries.set(from, query)
 }

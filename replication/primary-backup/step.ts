@@ -117,7 +117,7 @@ function adopt(state: PrimaryBackup, config: ChainConfig, out: Outbox): void {
   const { replica } = state
   if (config.chain !== replica.chain || config.epoch <= (state.config?.epoch ?? -1)) return
   const wasPrimary = isPrimary(state)
-  // Rule: primary-misses-epoch
+  // Mutant: primary-misses-epoch
   if (config.epoch !== (state.config?.epoch ?? 0) + 1) forgetAcks(state)
   state.config = config
   // Reset `upstreamDurable`, which says how far the log is durable at the other members. Its value was about

@@ -104,7 +104,7 @@ export class Loyalty {
   #untilMs = 0
 
   /** Renews the longest possible promise, which the process may have given just before it restarted. */
-  // Rule: restart-ends-promise
+  // Mutant: restart-ends-promise
   onStart(nowMs: Millis): void {
     this.promise(nowMs, PROMISE_MS_MAX)
   }
@@ -121,7 +121,7 @@ export class Loyalty {
    * Whether a message must be ignored for now, because it could lead to a vote. That includes the answer to
    * our own pre-vote, after which we would vote for ourselves.
    */
-  // Rule: votes-under-promise
+  // Mutant: votes-under-promise
   forbids({ type }: RaftMessage, nowMs: Millis): boolean {
     const isOfElection = type === 'vote-request' || type === 'pre-vote-request' || type === 'pre-vote-reply'
     return isOfElection && this.holds(nowMs)

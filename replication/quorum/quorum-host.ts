@@ -167,7 +167,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   get leadsUnderLease(): boolean {
     const { raft } = this
     if (raft?.role.type !== 'leader' || raft.commit < raft.role.noopIndex) return false
-    // Rule: leads-after-lease
+    // Mutant: leads-after-lease
     return this.#nowMs < this.leaseUntilMs
   }
 

@@ -55,7 +55,7 @@ export class ConfigIntake {
   take(config: ChainConfig, obey: () => void): Promise<void> {
     let waiting = this.#waiting.get(config.chain)
     if (waiting === undefined || waiting.epoch <= config.epoch) {
-      // Rule: obeyed-before-stored
+      // Mutant: obeyed-before-stored
       if (!this.#mustWait(config)) {
         obey()
         this.#release(config.chain)

@@ -205,7 +205,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     const { wokeAtMs } = this.#clock
     if (wokeAtMs === this.#wokeAtMs) return nowMs
     this.#wokeAtMs = wokeAtMs
-    // Rule: lease-survives-suspension
+    // Mutant: lease-survives-suspension
     this.dropLease()
     for (const hosted of this.values()) hosted.onWoke?.(asMillis(wokeAtMs))
     return nowMs
@@ -247,7 +247,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   renewLease(grantedUntilMs: Millis, sentAtMs: number): void {
     const nowMs = this.#readClock()
-    // Rule: renewal-survives-suspension
+    // Mutant: renewal-survives-suspension
     const isVoid = sentAtMs <= this.#wokeAtMs
     const untilMs = asMillis(isVoid ? 0 : Math.max(0, grantedUntilMs - UNNOTICED_SLEEP_MS))
     if (this.#lease > 0) {

@@ -141,7 +141,7 @@ export class Lease {
     const nowMs = this.#server.clock.nowMs()
     const hasReaders = nowMs - this.#readAtMs < READERS_MS || this.#server.isDelegating === true
     const isWanted = hasReaders || this.#options.steadyMs !== undefined
-    // Rule: renewal-while-fenced
+    // Mutant: renewal-while-fenced
     const isFenced = fence.isRaised
     if (isFenced || !isWanted) return this.#return(fence.version)
     return nowMs >= this.#renewAtMs ? this.#renew(fence.version) : this.#sleep(this.#renewAtMs - nowMs)
@@ -157,7 +157,7 @@ export class Lease {
     const lost: StatedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
     const { data } = await this.#readOrCreate(leasePath(id), lost)
     const statedMs = statedMsFromJson(decoder.decode(data))
-    // Rule: restart-forgets-lease
+    // Mutant: restart-forgets-lease
     const untilMs = clock.nowMs() + statedMs
     this.#inheritedUntilMs = untilMs
     this.#askedUntilMs = Math.max(this.#askedUntilMs, untilMs)
@@ -174,7 +174,7 @@ export class Lease {
     const { data, stat } = await this.#readOrCreate(fencePath(this.#server.id), lifted, this.lookAgain)
     const { isRaised } = fenceFromJson(decoder.decode(data))
     if (this.#isOver) return
-    // Rule: renewal-before-configuration
+    // Mutant: renewal-before-configuration
     await this.#options.takeConfigurations()
     if (changes === this.#fenceChanges) this.#fence = { isRaised, version: stat.version }
   }
@@ -207,22 +207,22 @@ export class Lease {
 
   async #renew(fenceVersion: number): Promise<void> {
     const { clock, delegationMs } = this.#server
-    // Rule: lease-from-the-reply
+    // Mutant: lease-from-the-reply
     const sentAtMs = clock.nowMs()
     const lengthMs = this.#lengthMs
     const isCaching = sentAtMs - this.#cachedAtMs < READERS_MS
     const wantedMs = Math.min(lengthMs + (isCaching ? delegationMs : 0), LEASE_MS_MAX)
-    // Rule: earlier-lease-uncovered
+    // Mutant: earlier-lease-uncovered
     const earlierMs = Math.ceil(this.#askedUntilMs - sentAtMs)
     this.#askedUntilMs = Math.max(this.#askedUntilMs, sentAtMs + wantedMs)
     this.#renewAtMs = sentAtMs + lengthMs / 2
     this.#isReturned = false
-    // Rule: renewal-ignores-fence
+    // Mutant: renewal-ignores-fence
     const checks = [this.#fenceCheck(fenceVersion)]
     await this.#state(Math.max(wantedMs, earlierMs), checks)
     if (this.#isOver || this.#server.storageError !== null) return
     if (this.#roundTripsMs.push(clock.nowMs() - sentAtMs) > SAMPLES) this.#roundTripsMs.shift()
-    // Rule: no-drift-margin
+    // Mutant: no-drift-margin
     const usedShare = 1 - DRIFT_BOUND
     this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)
   }
@@ -230,7 +230,7 @@ export class Lease {
   /** Stops the local reads, recalls the delegations, and then states the length 0. */
   async #return(fenceVersion: number): Promise<void> {
     if (this.#isReturned) return this.#sleep(null)
-    // Rule: return-keeps-lease
+    // Mutant: return-keeps-lease
     this.#server.dropLease()
     this.#renewAtMs = NEVER
     if (!this.#mayReturn) return this.#sleep(DELEGATIONS_PAUSE_MS)
@@ -240,7 +240,7 @@ export class Lease {
   }
 
   get #mayReturn(): boolean {
-    // Rule: return-keeps-delegations
+    // Mutant: return-keeps-delegations
     if (this.#server.isDelegating === true) return false
     return this.#inheritedUntilMs !== null && this.#server.clock.nowMs() >= this.#inheritedUntilMs
   }
@@ -254,7 +254,7 @@ export class Lease {
     const { client, incarnation } = this.#options
     const { id } = this.#server
     const stated: StatedLease = { ms }
-    // Rule: statement-outlives-incarnation
+    // Mutant: statement-outlives-incarnation
     const ofIncarnation: MultiStep[] = [
       { type: 'check', path: incarnationPath(id, incarnation), version: -1 },
     ]

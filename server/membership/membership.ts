@@ -458,7 +458,7 @@ export class Membership {
   async #takeConfigurations(incarnation: IncarnationState): Promise<void> {
     for (let tries = 0; this.#isCurrent(incarnation); tries++) {
       const unread = await this.#takeChains(incarnation)
-      // Rule: unreadable-configuration-trusted
+      // Mutant: unreadable-configuration-trusted
       const isComplete = unread.length === 0
       if (isComplete) return
       if (tries === 0)

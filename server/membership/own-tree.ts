@@ -56,7 +56,7 @@ export class OwnTree {
       if (this.#stopped) return null
       this.#client = null
       const options = znode === null ? null : optionsOf(znode)
-      // Rule: follows-any-cluster
+      // Mutant: follows-any-cluster
       const isOurs = options?.clusterId === clusterId
       if (znode !== null && options !== null && isOurs && this.#isNewest(options)) {
         this.#complaint = ''

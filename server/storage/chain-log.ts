@@ -180,7 +180,7 @@ export class ChainLog {
    * chain for which `mayConfirm` returns false.
    */
   takeDurable(mayConfirm: (chain: ChainId) => boolean): [ChainId, Durable][] {
-    // Rule: ack-before-durable
+    // Mutant: ack-before-durable
     const walPosition = this.#wal.durablePosition
     const durable: [ChainId, Durable][] = []
     for (const [chain, track] of this.#tracks) {

@@ -64,13 +64,13 @@ export interface BrokenManager {
 }
 
 /**
- * Removes a rule from a build of the whole program. It changes the statement or function below the marker `//
- * Rule: name`, so that code may be edited, renamed and moved freely.
+ * Removes a rule from a build of the whole program. It changes the statement or function below the marker
+ * `// Mutant: name`, so that code may be edited, renamed and moved freely.
  */
 export interface Mutation {
   /**
-   * How to change the code below the marker `// Rule: name`. The value `remove` deletes the marked statement,
-   * or empties the marked function.
+   * How to change the code below the marker `// Mutant: name`. The value `remove` deletes the marked
+   * statement, or empties the marked function.
    *
    * If the value is a function, it replaces one of these: the marked function, the condition of the marked
    * `if` or `while`, or the value that the marked code assigns or returns. Its first argument is the real

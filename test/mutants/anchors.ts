@@ -1,6 +1,6 @@
 /**
- * Finds the code that enforces a safety rule, so that a mutation test can remove it. Such code has a line `//
- * Rule: name` above it.
+ * Finds the code that enforces a safety rule, so that a mutation test can remove it. Such code has a line
+ * `// Mutant: name` above it.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,10 +9,10 @@ import { type ESTree, parseSync } from 'rolldown/utils'
 /** The folders of the code that is deployed. */
 const FOLDERS = 'chain client coordinator protocol redis replication runtime server transport'.split(' ')
 
-const MARK = /\/\/ Rule: (.*)/g
+const MARK = /\/\/ Mutant: (.*)/g
 const namesIn = (mark: RegExpMatchArray) => mark[1]?.split(', ') ?? []
 
-/** Returns the name and file of every `// Rule: name` comment in a checkout. */
+/** Returns the name and file of every `// Mutant: name` comment in a checkout. */
 export function marksIn(project: string): { readonly name: string; readonly file: string }[] {
   return FOLDERS.flatMap((folder) =>
     readdirSync(join(project, folder), { recursive: true, encoding: 'utf8' }).map((path) =>
@@ -28,17 +28,17 @@ export function marksIn(project: string): { readonly name: string; readonly file
 }
 
 /**
- * Returns the code that a `// Rule: name` comment marks: the largest syntax node that begins right after it.
+ * Returns the code that a `// Mutant: name` comment marks: the largest syntax node that begins after it.
  */
 export function anchorOf(name: string, file: string, source: string): ESTree.Node {
   const mark = [...source.matchAll(MARK)].find((each) => namesIn(each).includes(name))
-  if (mark === undefined) throw new Error(`${file} has no line "// Rule: ${name}"`)
+  if (mark === undefined) throw new Error(`${file} has no line "// Mutant: ${name}"`)
   const { program, comments } = parseSync(file, source)
   let start = mark.index
   for (const comment of comments)
     if (comment.start === start) start = comment.end + source.slice(comment.end).search(/\S/)
   const anchor = nodeAt(start, program.body)
-  if (anchor === null) throw new Error(`${file}: no code follows the line "// Rule: ${name}"`)
+  if (anchor === null) throw new Error(`${file}: no code follows the line "// Mutant: ${name}"`)
   return anchor
 }
 

@@ -16,7 +16,7 @@ const marks = marksIn(project)
 
 const sortedNames = (named: readonly { name: string }[]) => named.map(({ name }) => name).sort()
 
-test('each mutant has exactly one line "// Rule: name", and each such line has a mutant', () => {
+test('each mutant has exactly one line "// Mutant: name", and each such line has a mutant', () => {
   expect(sortedNames(marks)).toEqual(sortedNames(MUTANTS))
 })
 

@@ -7,7 +7,7 @@ import { anchorOf } from './anchors.ts'
 import type { Mutant } from './mutants.ts'
 
 /**
- * Returns the text of a file in which the code marked `// Rule: name` is removed or replaced.
+ * Returns the text of a file in which the code marked `// Mutant: name` is removed or replaced.
  *
  * @param replacement - the expression that the patched code calls to run the function `mutant.change`.
  * @throws if the marked code cannot be changed in that way.

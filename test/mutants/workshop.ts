@@ -44,7 +44,7 @@ export class Workshop {
    */
   build(mutant: Mutant): string {
     const mark = this.#marks.find(({ name }) => name === mutant.name)
-    if (mark === undefined) throw new Error(`no source has a line "// Rule: ${mutant.name}"`)
+    if (mark === undefined) throw new Error(`no source has a line "// Mutant: ${mutant.name}"`)
     const out = join(this.root, mutant.name)
     this.#fill(out, this.#unchanged, linkSync)
     const path = join(out, mark.file.replace(/ts$/, 'js'))

@@ -159,7 +159,7 @@ function endQuery(abd: Abd, query: Round, out: Outbox): void {
  * 3. A later read of B and C returns the older value.
  */
 function needsWriteBack(abd: Abd, { holders }: Operation): boolean {
-  // Rule: abd-skips-write-back
+  // Mutant: abd-skips-write-back
   return abd.writesBack && !isMajority(abd, holders)
 }
 
@@ -170,10 +170,10 @@ function needsWriteBack(abd: Abd, { holders }: Operation): boolean {
 function nextTag(abd: Abd, key: Key, highest: Tag): Tag {
   // Two writes at this member may have found the same highest tag. But each is kept here as soon as it has
   // its tag, so the second one finds the first among the unsynced writes.
-  // Rule: abd-gives-counter-twice
+  // Mutant: abd-gives-counter-twice
   const own = abd.registers.newest(key).tag
   // A tag leaves before it is synced here. So after a power cut, this member may give its counter again.
-  // Rule: abd-tag-without-incarnation
+  // Mutant: abd-tag-without-incarnation
   const incarnation = abd.incarnation
   return { counter: Math.max(highest.counter, own.counter) + 1, incarnation, member: abd.self }
 }
@@ -207,7 +207,7 @@ export function giveUp(abd: Abd, round: Round, reason: string, out: Outbox): voi
   for (const operation of round.operations) {
     // A client repeats a write that has failed definitely, and the write then gets a second tag. With two
     // tags it could take effect twice: before another write, and again after it.
-    // Rule: abd-repeats-put
+    // Mutant: abd-repeats-put
     const mayHaveHappened = operation.isWrite && round.phase === 'store'
     const error: Failure = mayHaveHappened
       ? failure('TIMEOUT', `${reason}; the write may have happened`)

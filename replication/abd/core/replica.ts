@@ -55,7 +55,7 @@ export function releaseAcks(abd: Abd, out: Outbox): void {
  * 1. A and B have a write in memory only. A read sees it at both, and returns it in one round.
  * 2. The power fails, and a later read returns the older value.
  */
-// Rule: abd-shows-unsynced
+// Mutant: abd-shows-unsynced
 export function shown(registers: Registers, key: Key): Register {
   return registers.synced(key)
 }
@@ -66,6 +66,6 @@ export function shown(registers: Registers, key: Key): Register {
  */
 export function keep(registers: Registers, key: Key, register: Register): number {
   registers.put(key, register)
-  // Rule: abd-acks-before-sync
+  // Mutant: abd-acks-before-sync
   return registers.syncPointOf(key)
 }

@@ -141,7 +141,7 @@ export function createAbd(options: AbdOptions): Abd {
   const limits = { ...ABD_LIMITS, ...options.limits }
   // A member without its disk would deny writes that it has acknowledged. A write at A and B would then be
   // missed by a read of B and C. So the founder marks its disk, and a later process must find that mark.
-  // Rule: abd-answers-without-its-disk
+  // Mutant: abd-answers-without-its-disk
   const hasItsDisk = options.isFounder || registers.memberEpoch !== NO_EPOCH
   if (hasItsDisk) registers.setMemberEpoch(MEMBER_EPOCH)
   return {

@@ -57,7 +57,7 @@ function onMessage(abd: Abd, from: number, message: AbdMessage, out: Outbox): vo
 
 function onReply(abd: Abd, from: number, reply: Reply, out: Outbox): void {
   // Rounds are numbered from 1 after each restart, so an old reply could pass for one to a new round.
-  // Rule: abd-counts-old-reply
+  // Mutant: abd-counts-old-reply
   if (reply.stamp.incarnation !== abd.incarnation) return
   const peer = peerOf(abd, from)
   if (peer === undefined) return
@@ -71,7 +71,7 @@ function onReply(abd: Abd, from: number, reply: Reply, out: Outbox): void {
 
 function onDurable(abd: Abd, out: Outbox): void {
   // A read that arrives from now on must see what was just synced, so it cannot share an older own answer.
-  // Rule: abd-shares-old-answer
+  // Mutant: abd-shares-old-answer
   abd.arrivals.reads.clear()
   releaseAcks(abd, out)
   for (const [round, syncPoint] of abd.ownAcks) {

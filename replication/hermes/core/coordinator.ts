@@ -78,7 +78,7 @@ function beginNext(state: Hermes, busy: BusyKey, out: Outbox): void {
 }
 
 function beginWrites(state: Hermes, busy: BusyKey): void {
-  // Rule: hermes-write-ties-with-rmw
+  // Mutant: hermes-write-ties-with-rmw
   const step = WRITE_STEP
   let { tag, value } = busy.register
   let counter = tag.counter + step
@@ -135,7 +135,7 @@ const contextOf = ({ limits }: Hermes, register: Register, tag: Tag): Evaluation
  * restart.
  */
 function ownTag({ config, position }: Hermes, counter: number): Tag {
-  // Rule: hermes-tag-without-epoch
+  // Mutant: hermes-tag-without-epoch
   const incarnation = config?.epoch ?? 0
   return { counter, incarnation, member: position }
 }
@@ -168,7 +168,7 @@ export function openRound(state: Hermes, busy: BusyKey, answers: readonly Answer
 
 /** Queues a round for the peers and for the own disk. The INV does not wait for the own sync. */
 export function queueRound(state: Hermes, round: Round): void {
-  // Rule: hermes-answer-before-own-sync
+  // Mutant: hermes-answer-before-own-sync
   const syncPoint = state.registers.syncPoint
   state.unsent.push(round)
   state.unsynced.push({ round, syncPoint })
@@ -198,7 +198,7 @@ export function onAck(state: Hermes, round: Round, bit: number, out: Outbox): vo
     busy.coordinator = null
     busy.invalidSinceMs = state.nowMs
   }
-  // Rule: hermes-overtaken-write-validates
+  // Mutant: hermes-overtaken-write-validates
   if (!isNewest || round.isOvertaken) return
   for (const peer of state.peers) batchFor(peer).vals.push(round)
   validate(state, busy, out)
@@ -214,7 +214,7 @@ export function onAck(state: Hermes, round: Round, bit: number, out: Outbox): vo
  * 4. The increment commits on top of x, although y was read after x had been written.
  */
 export function onOvertakenAck(state: Hermes, round: Round, bit: number, out: Outbox): void {
-  // Rule: hermes-ack-hides-higher-tag
+  // Mutant: hermes-ack-hides-higher-tag
   round.isOvertaken = true
   onAck(state, round, bit, out)
 }
@@ -241,7 +241,7 @@ export function answerUpdate(
  * told. If the higher write dies with its members, another member may still replay the aborted one. Once the
  * key is valid here, that is over, and the updates are evaluated again.
  */
-// Rule: hermes-abort-is-told
+// Mutant: hermes-abort-is-told
 export function abort(state: Hermes, busy: BusyKey, round: Round, _out: Outbox): void {
   closeRound(state, round)
   const updates = round.answers.map(({ update }) => update)

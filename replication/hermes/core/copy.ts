@@ -11,7 +11,7 @@ import { type Hermes, isReady, isServing, type Outbox, type Peer } from './state
 export function beginCopy(state: Hermes): void {
   // The store may hold a write of its earlier membership that never reached the others. They have gone on
   // without it, but its tag may be higher than theirs.
-  // Rule: hermes-joiner-keeps-store
+  // Mutant: hermes-joiner-keeps-store
   state.registers.clear()
   state.phase = 'copying'
   state.copy = { after: null, asked: null }
@@ -37,7 +37,7 @@ export function onCopyRequest(state: Hermes, peer: Peer, { epoch, after }: CopyR
   if (!isServing(state)) return // the new member asks again
   const page = state.registers.page(after, state.limits.snapshotPageBytes)
   const items = page.items.map(({ key, register }) => {
-    // Rule: hermes-copy-validates
+    // Mutant: hermes-copy-validates
     const isValid = state.keys.get(key)?.isValid ?? true
     return { key, register, isValid }
   })

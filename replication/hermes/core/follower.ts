@@ -21,13 +21,13 @@ export function onInv(state: Hermes, peer: Peer, inv: Invalidation, out: Outbox)
   if (compareTags(register.tag, own.tag) < 0) return onOlderInv(state, peer, inv, own, out)
   // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed
   // it meanwhile, it would take effect twice. So only the own round may commit it.
-  // Rule: hermes-own-rmw-replayed
+  // Mutant: hermes-own-rmw-replayed
   if (register.isRmw && (state.keys.get(key)?.round?.answers.length ?? 0) > 0) return
   acknowledge(state, peer, number)
 }
 
 function acknowledge(state: Hermes, peer: Peer, number: number): void {
-  // Rule: hermes-ack-before-sync
+  // Mutant: hermes-ack-before-sync
   const syncPoint = state.registers.syncPoint
   replyWhenSynced(state, { type: 'ack', peer, number, syncPoint })
 }
@@ -35,10 +35,10 @@ function acknowledge(state: Hermes, peer: Peer, number: number): void {
 function onOlderInv(state: Hermes, peer: Peer, inv: Invalidation, own: Register, out: Outbox): void {
   // A read-modify-write must not commit, because the higher one may come from the same value. The INV of the
   // higher one aborts it.
-  // Rule: hermes-old-rmw-acked
+  // Mutant: hermes-old-rmw-acked
   if (inv.register.isRmw) return sendInv(state, peer, { number: NO_ROUND, key: inv.key, register: own }, out)
   // This member does not store the older write. So its ACK vouches for the newer one, and waits for its sync.
-  // Rule: hermes-old-ack-before-sync
+  // Mutant: hermes-old-ack-before-sync
   const syncPoint = state.registers.syncPoint
   replyWhenSynced(state, { type: 'overtaken', peer, number: inv.number, syncPoint })
 }

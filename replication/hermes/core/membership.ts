@@ -55,7 +55,7 @@ function takePart(state: Hermes, before: ChainConfig | null, config: ChainConfig
  * Whether a member serves in both configurations. If not, one has returned alone in between. It has then made
  * writes valid that a copy from before may lack.
  */
-// Rule: hermes-copy-outlives-return
+// Mutant: hermes-copy-outlives-return
 const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =>
   before !== null &&
   servingMembers(before).some(

@@ -67,7 +67,7 @@ export function answerAsMember(
   update: Update | null,
   out: Outbox,
 ): void {
-  // Rule: hermes-read-without-lease
+  // Mutant: hermes-read-without-lease
   if (hasLease(state)) {
     state.counters.localReads++
     if (update !== null) forgetUpdate(state, update)

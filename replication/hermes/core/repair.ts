@@ -52,7 +52,7 @@ export function restartRounds(state: Hermes): void {
   state.replies = []
   state.inFlightBytes = 0
   for (const round of state.rounds.values()) {
-    // Rule: hermes-acks-outlive-epoch
+    // Mutant: hermes-acks-outlive-epoch
     round.acks = 0
     round.isOvertaken = false
     round.sentAtMs = null

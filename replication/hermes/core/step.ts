@@ -80,7 +80,7 @@ function stop(state: Hermes, reason: string, out: Outbox): void {
 
 function onMessage(state: Hermes, from: ServerId, message: HermesMessage, out: Outbox): void {
   if (message.type === 'config') return onConfig(state, message.config, out)
-  // Rule: hermes-no-fence
+  // Mutant: hermes-no-fence
   if (message.epoch !== (state.config?.epoch ?? NO_EPOCH)) return exchangeConfig(state, from, message, out)
   const peer = state.peers.find(({ server }) => server === from)
   if (peer === undefined) return
