@@ -147,7 +147,7 @@ export function suspectNeighbours(replica: Replica): void {
 
 /**
  * Stops serving at once. The coordinator session has expired, so the chain may already have a new
- * configuration without this replica (ARCHITECTURE §4).
+ * configuration without this replica (docs/architecture/failover.md).
  */
 export function onSessionLost(replica: Replica, out: Outbox): void {
   replica.alive = false

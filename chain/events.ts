@@ -113,7 +113,7 @@ export type ReplicaEvent =
   /** The store has flushed everything that it held when `flushStore` was called. */
   | { readonly type: 'store-flushed' }
   | { readonly type: 'config'; readonly config: ChainConfig }
-  /** The server's lease now ends at this time, or is 0 if there is no lease (ARCHITECTURE §5). */
+  /** The server's lease now ends at this time, or is 0 if there is no lease (docs/architecture/leases.md). */
   | { readonly type: 'lease'; readonly untilMs: Millis }
   /** The server's session with the coordinators has expired. The replica must stop serving. */
   | { readonly type: 'session-lost' }
@@ -266,7 +266,7 @@ export interface Outbox {
   recall?(holder: Holder, key: Key): void
   /** Whether the client still waits for the reply to a request. Default: true. */
   isWanted?(request: RequestId): boolean
-  /** Sends a report to the manager (ARCHITECTURE §4). It replaces the previous report. */
+  /** Sends a report to the manager (docs/architecture/failover.md). It replaces the previous report. */
   report(report: ReplicaReport): void
   /**
    * Whether "durable" currently means synced to the disk, so that it survives a power cut of all machines.

@@ -203,7 +203,7 @@ export function beginQuery(replica: Replica, kind: Query['kind']): Query | null 
 
 /**
  * At the tail, replies to a version query with the commit point. The reply is null if the tail has no lease
- * or is leaving (ARCHITECTURE §5, trap 2).
+ * or is leaving (docs/architecture/leases.md, trap 2).
  */
 export function onVersionQuery(replica: Replica, from: ServerId, query: number, out: Outbox): void {
   if (replica.config === null || !isTail(replica)) return

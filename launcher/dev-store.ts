@@ -215,8 +215,9 @@ async function forgetRegistration(session: CoordinatorClient, id: ServerId): Pro
 
 /**
  * Goes on after a first start that was killed when the chain existed, but was on no server's disk yet. The
- * manager would wait for an operator, because it cannot tell that from a lost disk (ARCHITECTURE §4). We know
- * that the store has never been ready, so we give the operator's order ourselves.
+ * manager would wait for an operator, because it cannot tell that from a lost disk
+ * (docs/architecture/failover.md). We know that the store has never been ready, so we give the operator's
+ * order ourselves.
  */
 async function resumeFirstStart(
   session: CoordinatorClient,

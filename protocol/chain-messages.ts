@@ -73,8 +73,8 @@ export type ChainMessage =
     }
   /**
    * Predecessor to successor: the entries after `previous`. `upstreamDurable` is the highest seq that is
-   * durable at every replica from the head to the sender (ARCHITECTURE §3.1). Without entries, the message is
-   * a heartbeat, or reports a new `upstreamDurable` or `commit`.
+   * durable at every replica from the head to the sender (docs/architecture/chain.md). Without entries, the
+   * message is a heartbeat, or reports a new `upstreamDurable` or `commit`.
    */
   | {
       readonly type: 'append'
@@ -145,7 +145,7 @@ export type ChainMessage =
   /**
    * Lets a replica answer strong reads without a lease. The replica sends the barrier to the head, and the
    * barrier travels down the chain like a write. That proves that the configuration is still current. The
-   * tail replies with its commit point (ARCHITECTURE §6).
+   * tail replies with its commit point (docs/architecture/leases.md).
    */
   | { readonly type: 'barrier'; readonly epoch: Epoch; readonly query: number; readonly origin: string }
   | { readonly type: 'barrier-reply'; readonly epoch: Epoch; readonly query: number; readonly commit: Seq }

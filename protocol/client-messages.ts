@@ -11,7 +11,7 @@ import type {
 } from './commands.ts'
 import type { ChainId, Key, RequestNumber, SessionId } from './ids.ts'
 
-/** Identifies a write, so that it happens exactly once (ARCHITECTURE §3.2). */
+/** Identifies a write, so that it happens exactly once (docs/architecture/chain.md). */
 export interface RequestIdentity {
   readonly session: SessionId
   readonly requestNumber: RequestNumber

@@ -8,7 +8,7 @@ import { SLOT_COUNT } from './slots.ts'
 
 /**
  * The settings for when a replica counts a log entry as durable: after it is synced to disk (`sync`), or
- * without waiting for that (`interval`, `memory`). See ARCHITECTURE §3.1.
+ * without waiting for that (`interval`, `memory`). See docs/architecture/chain.md.
  */
 export const DURABILITIES = ['sync', 'interval', 'memory'] as const
 export type Durability = (typeof DURABILITIES)[number]

@@ -44,8 +44,8 @@ export type Mutation =
   | { readonly type: 'delete'; readonly key: Key }
 
 /**
- * Commands that clients send to the head (ARCHITECTURE §3.2; CRAQ §4.1). They run against the newest version,
- * dirty or not. The type of their `WriteResult` is:
+ * Commands that clients send to the head (docs/architecture/chain.md; CRAQ §4.1). They run against the newest
+ * version, dirty or not. The type of their `WriteResult` is:
  * - `written` for `put`, `delete`, `append`, `prepend` and `increment`, or `unmatched` if `condition` did not
  *   hold.
  * - `read-back` for `get-and-set` and `transaction`.

@@ -1,6 +1,6 @@
 /**
  * The assumed bound on clock drift: the speeds of two machines' clocks differ by less than this fraction.
- * Leases are shortened by it (ARCHITECTURE §5).
+ * Leases are shortened by it (docs/architecture/leases.md).
  */
 export const DRIFT_BOUND = 0.1
 

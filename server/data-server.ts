@@ -1,7 +1,7 @@
 /**
- * A data server hosts replicas of one or more chains in one process (ARCHITECTURE §8). This file creates the
- * server's parts, and passes updates from the coordinators to them. Clock, disk and network come through
- * ports: `openDataServer` provides real ones, and the simulator virtual ones.
+ * A data server hosts replicas of one or more chains in one process (docs/architecture/server.md). This file
+ * creates the server's parts, and passes updates from the coordinators to them. Clock, disk and network come
+ * through ports: `openDataServer` provides real ones, and the simulator virtual ones.
  */
 
 import { CHAIN_LIMITS } from '../chain/limits.ts'

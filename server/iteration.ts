@@ -1,7 +1,7 @@
 /**
- * Drives a data server (ARCHITECTURE §8). All input of one iteration of the event loop goes to the replicas
- * first. Then `end` performs the effects, in an order on which durability depends. So each peer gets one
- * payload, and the log gets one write (group commit).
+ * Drives a data server (docs/architecture/server.md). All input of one iteration of the event loop goes to
+ * the replicas first. Then `end` performs the effects, in an order on which durability depends. So each peer
+ * gets one payload, and the log gets one write (group commit).
  */
 import type { Timer } from '../protocol/timers.ts'
 import type { ServerContext } from './context.ts'
@@ -84,8 +84,8 @@ export class Iteration {
 
   /**
    * Sends the iteration's messages, and then writes the log. In this order, the successor's fdatasync
-   * overlaps with ours (ARCHITECTURE §3.1). The order is safe, because a replica answers a write only after
-   * its record is durable, never in the same iteration.
+   * overlaps with ours (docs/architecture/chain.md). The order is safe, because a replica answers a write
+   * only after its record is durable, never in the same iteration.
    */
   #carryOut(): void {
     const touched = this.#touched

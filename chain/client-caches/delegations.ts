@@ -1,6 +1,7 @@
 /**
- * A delegation lets a client answer strong reads of one key from its cache for a while (ARCHITECTURE §3.3).
- * Gray and Cheriton (1989) call this a lease on a file, and NFSv4 a delegation (RFC 8881 §10.4).
+ * A delegation lets a client answer strong reads of one key from its cache for a while
+ * (docs/architecture/chain.md). Gray and Cheriton (1989) call this a lease on a file, and NFSv4 a delegation
+ * (RFC 8881 §10.4).
  *
  * A write waits for the delegations of its keys. A replica does not report an entry as durable until those
  * delegations have been returned or have expired. The tail commits only what is durable at every member. So

@@ -1,7 +1,7 @@
 /**
  * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
- * (ARCHITECTURE §3.2). The head finds expired keys in the background (`expireKeys`), in a write that reads
- * one (`withExpiredKeys`), or when a replica asks about one for a read (`expiry-reads.ts`).
+ * (docs/architecture/chain.md). The head finds expired keys in the background (`expireKeys`), in a write that
+ * reads one (`withExpiredKeys`), or when a replica asks about one for a read (`expiry-reads.ts`).
  */
 
 import { isExpired } from '../../protocol/commands.ts'

@@ -1,8 +1,9 @@
 /**
- * Keys that a program uses although its call does not declare them, as scripts do (ARCHITECTURE §3.2). They
- * are known only after the run, so the replica then applies the same checks as to declared keys. If the
- * request would have been refused or would have waited, the run is discarded. That is safe, because a run has
- * no effect by itself: the head has not appended an entry yet, and the reply has not been sent.
+ * Keys that a program uses although its call does not declare them, as scripts do
+ * (docs/architecture/chain.md). They are known only after the run, so the replica then applies the same
+ * checks as to declared keys. If the request would have been refused or would have waited, the run is
+ * discarded. That is safe, because a run has no effect by itself: the head has not appended an entry yet, and
+ * the reply has not been sent.
  */
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { Call, Failure, ReadCommand } from '../../protocol/commands.ts'

@@ -1,6 +1,7 @@
 /**
- * Client sessions make each write happen exactly once (ARCHITECTURE §3.2). A write carries its session and
- * its request number. Its entry stores both with the result, so every later head can answer a retry.
+ * Client sessions make each write happen exactly once (docs/architecture/chain.md). A write carries its
+ * session and its request number. Its entry stores both with the result, so every later head can answer a
+ * retry.
  */
 
 import { OPERATORS } from '../../protocol/access.ts'

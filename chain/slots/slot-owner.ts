@@ -1,6 +1,6 @@
 /**
- * Decides which slots this chain owns (ARCHITECTURE §3.4). A slot is a group of keys with the same hash, and
- * can move from one chain to another.
+ * Decides which slots this chain owns (docs/architecture/shards.md). A slot is a group of keys with the same
+ * hash, and can move from one chain to another.
  *
  * The configuration names the owner of each slot, with one exception. Near the end of a move, the old chain
  * appends an entry that *gives up* the slots. From then on, no chain writes them until a new configuration

@@ -11,9 +11,9 @@ import {
 /**
  * This client's state for one chain. It has two parts:
  * - The session, in which writes are numbered. The head recognises a retried write by its number, and applies
- *   it only once (ARCHITECTURE §3.2, trap 13).
+ *   it only once (docs/architecture/chain.md, trap 13).
  * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
- *   older state (ARCHITECTURE §3.3).
+ *   older state (docs/architecture/chain.md).
  */
 export class ChainSession<Request> {
   /**

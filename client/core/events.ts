@@ -1,6 +1,6 @@
 /**
  * The inputs and outputs of the client's core, which is a state machine without I/O. Events go in, and
- * effects such as messages to send come out (ARCHITECTURE §3.2, §3.3).
+ * effects such as messages to send come out (docs/architecture/chain.md).
  */
 import type { ClientMessage, ServerMessage } from '../../protocol/client-messages.ts'
 import type {

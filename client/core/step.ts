@@ -4,8 +4,9 @@
  * outbox.
  *
  * A strong read may be tried anywhere, any number of times. A write is tried again only under its identity
- * (session and request number), for which the head repeats the first result (ARCHITECTURE §3.2, trap 13).
- * Without an identity, as in a cluster without a leader, a write that got no answer ends as indefinite.
+ * (session and request number), for which the head repeats the first result (docs/architecture/chain.md,
+ * trap 13). Without an identity, as in a cluster without a leader, a write that got no answer ends as
+ * indefinite.
  */
 
 import type { ServerMessage } from '../../protocol/client-messages.ts'
@@ -215,7 +216,7 @@ function onResult(
 
 /**
  * Remembers the newest seq that the client has seen in this chain. Later eventual or bounded reads send it,
- * so that they never return an older state (ARCHITECTURE §3.3).
+ * so that they never return an older state (docs/architecture/chain.md).
  */
 function noteSeen({ session }: Request, result: Exclude<OperationResult, { type: 'status' }>): void {
   if (session === null) return

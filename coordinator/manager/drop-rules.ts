@@ -1,7 +1,7 @@
 /**
- * The rules that take a member out of a chain (ARCHITECTURE §4). First a configuration marks the member as
- * leaving. The mark makes the manager raise the fence of the member's server (see fences.ts), and it asks the
- * other members for a sign of life. A later configuration drops the member.
+ * The rules that take a member out of a chain (docs/architecture/failover.md). First a configuration marks
+ * the member as leaving. The mark makes the manager raise the fence of the member's server (see fences.ts),
+ * and it asks the other members for a sign of life. A later configuration drops the member.
  */
 import type { Member } from '../../protocol/chain-config.ts'
 import { LEASE_MS } from '../../protocol/leases.ts'

@@ -1,6 +1,6 @@
 /**
- * Watches the progress of a slot move, and decides when it has stalled (ARCHITECTURE §3.4). A move that stays
- * stalled until its deadline is taken back, and begins again after a pause.
+ * Watches the progress of a slot move, and decides when it has stalled (docs/architecture/shards.md). A move
+ * that stays stalled until its deadline is taken back, and begins again after a pause.
  *
  * The deadline and the pause double with each attempt. So a move that is only slow ends at last, and a move
  * that cannot end disturbs its chains less and less often.

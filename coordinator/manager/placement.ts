@@ -17,7 +17,7 @@ import { compareKeys, isDraining, type ManagerView, namesOf, type PlannerState }
 
 /**
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
- * reads, so each role is balanced separately (ARCHITECTURE §3.4).
+ * reads, so each role is balanced separately (docs/architecture/shards.md).
  */
 export class Load {
   readonly #heads = new Map<ServerId, number>()

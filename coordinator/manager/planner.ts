@@ -1,8 +1,8 @@
 /**
- * The decisions of the chain manager: `(view) -> next configurations` (ARCHITECTURE §4). The planner is pure:
- * time arrives in the view. It decides who forms each chain, and does not know how a configuration is
- * written, watched or obeyed. Its proposals are written by compare-and-set, so a manager with an old view, or
- * two managers at once, can do no harm.
+ * The decisions of the chain manager: `(view) -> next configurations` (docs/architecture/failover.md). The
+ * planner is pure: time arrives in the view. It decides who forms each chain, and does not know how a
+ * configuration is written, watched or obeyed. Its proposals are written by compare-and-set, so a manager
+ * with an old view, or two managers at once, can do no harm.
  */
 
 import { type ChainConfig, serversOf } from '../../protocol/chain-config.ts'

@@ -1,4 +1,4 @@
-/** Removes chains that an operator no longer wants, once they have no slots (ARCHITECTURE §3.4). */
+/** Removes chains that an operator no longer wants, once they have no slots (docs/architecture/shards.md). */
 import { isWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
 import { type ChainView, type ManagerView, type PlannerState, type Proposal, validReport } from './view.ts'

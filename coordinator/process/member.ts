@@ -1,6 +1,6 @@
 /**
- * One member of the coordinator ensemble (ARCHITECTURE §7), without the process that it runs in: the Raft
- * core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are
+ * One member of the coordinator ensemble (docs/ARCHITECTURE.md), without the process that it runs in: the
+ * Raft core, the znode tree, the clients' sessions and the ZooKeeper listener. Files, sockets and clocks are
  * ports, so that the simulator runs the same code.
  *
  * Everything that arrives in one iteration of the event loop is fed to the cores. At the end of the iteration

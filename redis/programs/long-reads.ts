@@ -1,5 +1,5 @@
 /**
- * Reads of one collection that take longer than one time slice (a *piece*, ARCHITECTURE §8).
+ * Reads of one collection that take longer than one time slice (a *piece*, docs/architecture/server.md).
  *
  * When its time is up, such a read pauses. The replica keeps the partial work and returns no reply, and the
  * listener sends the same request again. Each of these requests is an ordinary linearizable read of the key.

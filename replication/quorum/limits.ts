@@ -2,7 +2,7 @@ import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../coordinator/raft/lim
 
 /**
  * Clock rates of two machines are assumed to differ by less than this, as for the chain's leases
- * (ARCHITECTURE §5).
+ * (docs/architecture/leases.md).
  */
 export const DRIFT_BOUND = 0.1
 

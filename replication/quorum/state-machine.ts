@@ -1,7 +1,7 @@
 /**
  * Applies committed commands to the store. Every replica gets the same result, because it only depends on the
- * command and on earlier ones. The rules are those of a chain's head (ARCHITECTURE §3.2), applied to the
- * committed state.
+ * command and on earlier ones. The rules are those of a chain's head (docs/architecture/chain.md), applied to
+ * the committed state.
  */
 import { Budget } from '../../chain/background/budget.ts'
 import { deadKeys, tombstonesFor } from '../../chain/collections/tombstones.ts'

@@ -1,7 +1,7 @@
 /**
- * A server's side of its read lease (ARCHITECTURE §5). The server renews the lease while it has readers, and
- * returns it when they are gone or when the manager has raised its fence. It has one write in flight at a
- * time, so it never takes the reply to a renewal after it has returned the lease.
+ * A server's side of its read lease (docs/architecture/leases.md). The server renews the lease while it has
+ * readers, and returns it when they are gone or when the manager has raised its fence. It has one write in
+ * flight at a time, so it never takes the reply to a renewal after it has returned the lease.
  */
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'

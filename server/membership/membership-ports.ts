@@ -36,7 +36,7 @@ export interface MembershipServer {
   renewLease(untilMs: number, sentAtMs: number): void
   /**
    * Ends the lease, and recalls all delegations. The server stays a member of its chains. That is safe,
-   * because other members reject its messages if its epoch is outdated (ARCHITECTURE §6).
+   * because other members reject its messages if its epoch is outdated (docs/architecture/leases.md).
    */
   dropLease(): void
   setStanding(standing: Standing): void

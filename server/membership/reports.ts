@@ -1,6 +1,7 @@
 /**
  * Writes the status reports of this server's replicas for the manager. Each report goes into an ephemeral
- * znode under its chain (ARCHITECTURE §4). The server's health report is written in the same way.
+ * znode under its chain (docs/architecture/failover.md). The server's health report is written in the same
+ * way.
  */
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'

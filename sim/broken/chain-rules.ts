@@ -21,7 +21,7 @@ import {
 import type { BrokenRule } from './rule.ts'
 
 export const CHAIN_RULES = {
-  // Rules about leases, which allow a replica to answer reads by itself (ARCHITECTURE §5).
+  // Rules about leases, which allow a replica to answer reads by itself (docs/architecture/leases.md).
   'no-lease-check': {
     rule: 'a replica answers strong reads by itself only while its lease is valid',
     replica: { ignoresLease: 'always' },
@@ -44,7 +44,7 @@ export const CHAIN_RULES = {
     rule: 'a new leader of the coordinators gives every session its full time again',
     mutant: { change: 'remove', noticed: { story: 'a new leader of the coordinators' } },
   },
-  // Commit and durability (ARCHITECTURE §3.1).
+  // Commit and durability (docs/architecture/chain.md).
   'own-durable-only': {
     rule: 'a tail commits what is durable at every member, not only at itself',
     replica: { step: withNothingAbove },
@@ -68,7 +68,7 @@ export const CHAIN_RULES = {
     rule: 'a new tail commits all that the dead one can have committed before it answers',
     mutant: { change: 'remove', noticed: { seed: 14 } },
   },
-  // Rules about the links between neighbouring replicas (ARCHITECTURE §4).
+  // Rules about the links between neighbouring replicas (docs/architecture/failover.md).
   'no-truncation': {
     rule: 'a successor drops what its predecessor does not hold',
     mutant: { change: () => true, noticed: { seed: 9 } },
@@ -86,7 +86,7 @@ export const CHAIN_RULES = {
     rule: 'a replica links again when there is a gap in what arrives',
     mutant: { change: 'remove', noticed: { seed: 2 } },
   },
-  // Members that join and leave (ARCHITECTURE §4).
+  // Members that join and leave (docs/architecture/failover.md).
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
     replica: { sends: handingOffToCommit },
@@ -128,7 +128,7 @@ export const CHAIN_RULES = {
     rule: 'a leaving tail names no commit point',
     mutant: { change: 'remove', noticed: { seed: 10, faults: 'operator' } },
   },
-  // Reads (ARCHITECTURE §3.3).
+  // Reads (docs/architecture/chain.md).
   'share-query-in-flight': {
     rule: 'a read never joins a version query that is already on its way',
     mutant: { change: joiningTheQuery, noticed: { seed: 1 } },
@@ -150,7 +150,7 @@ export const CHAIN_RULES = {
     rule: 'a replica does not answer a strong read of a dirty key with the newest clean version',
     replica: { step: showingOldClean },
   },
-  // Rules that make a retried write take effect exactly once (ARCHITECTURE §3.2).
+  // Rules that make a retried write take effect exactly once (docs/architecture/chain.md).
   'forget-dirty-requests': {
     rule: 'a retry of a write that is not committed yet waits for that entry',
     mutant: { change: () => null, noticed: { seed: 1 } },
@@ -184,7 +184,7 @@ export const CHAIN_RULES = {
     mutant: { change: ownedByTheSender, noticed: { seed: 2 } },
   },
   // Rules that distinguish the incarnations of a server, such as its runs before and after a restart
-  // (ARCHITECTURE §4).
+  // (docs/architecture/failover.md).
   'session-outlives-its-server': {
     rule: 'a server whose session is over serves nothing',
     mutant: { change: 'remove', noticed: { seed: 9 } },

@@ -1,6 +1,6 @@
 /**
  * The rules of delegations, and how to disable each. A delegation lets a client answer reads of one key from
- * its cache for a limited time (ARCHITECTURE §3.3).
+ * its cache for a limited time (docs/architecture/chain.md).
  */
 import type { BrokenRule } from './rule.ts'
 

@@ -1,4 +1,4 @@
-/** The rules of expiry (ARCHITECTURE §3.3), and how to disable each. */
+/** The rules of expiry (docs/architecture/chain.md), and how to disable each. */
 
 import type { Replica } from '../../chain/state.ts'
 import { isExpired, type Versioned } from '../../protocol/commands.ts'

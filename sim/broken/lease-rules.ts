@@ -1,4 +1,4 @@
-/** The rules of leases and fences (ARCHITECTURE §5), and how to disable each. */
+/** The rules of leases and fences (docs/architecture/leases.md), and how to disable each. */
 import type { ManagerView } from '../../coordinator/manager/view.ts'
 import type { ServerId } from '../../protocol/ids.ts'
 import type { BrokenRule } from './rule.ts'

@@ -1,4 +1,4 @@
-/** The rules for moving slots between chains (ARCHITECTURE §3.4), and how to disable each. */
+/** The rules for moving slots between chains (docs/architecture/shards.md), and how to disable each. */
 
 import type { ClientRequest, ClientWrite, Outbox } from '../../chain/events.ts'
 import { areToCome } from '../../chain/slots/slot-owner.ts'

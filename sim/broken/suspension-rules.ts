@@ -1,4 +1,4 @@
-/** The rules for a machine that was suspended (ARCHITECTURE §5), and how to disable each. */
+/** The rules for a machine that was suspended (docs/architecture/leases.md), and how to disable each. */
 import type { BrokenRule } from './rule.ts'
 
 export const SUSPENSION_RULES = {

@@ -10,9 +10,10 @@ export class WeakReadViolation extends Error {}
 type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
 
 /**
- * Checks the weak (not linearizable) reads of one client between two restarts (CRAQ §2.4, ARCHITECTURE §3.3).
- * Within each chain, reads must be monotonic. A value that a reply marks as committed must really be
- * committed. An uncommitted value may later vanish (trap 19 in PROTOCOL.md), so no check relies on one.
+ * Checks the weak (not linearizable) reads of one client between two restarts (CRAQ §2.4,
+ * docs/architecture/chain.md). Within each chain, reads must be monotonic. A value that a reply marks as
+ * committed must really be committed. An uncommitted value may later vanish (trap 19 in PROTOCOL.md), so no
+ * check relies on one.
  */
 export class WeakReadChecker {
   readonly #client: string

@@ -376,7 +376,8 @@ export class Nemesis {
     const lose = () => {
       if (copied === 'disks' && !allServersAreThere(this.#cluster)) return this.#after(OPERATOR_MS, lose)
       this.#hasOldCopy = copied === 'disks'
-      // An old copy has forgotten the leases, so the operator lets them run out first (ARCHITECTURE §5).
+      // An old copy has forgotten the leases, so the operator lets them run out first
+      // (docs/architecture/leases.md).
       const leaseMs = this.#hasOldCopy ? LEASE_MS_MAX : 0
       this.#leasesEndUs = this.#cluster.scheduler.nowUs + leaseMs * 1000
       this.#coordinatorOutage(Math.max(downMs, leaseMs))

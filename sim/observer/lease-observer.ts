@@ -17,8 +17,8 @@ interface Known {
 
 /**
  * Checks the invariant ReadUnderLease: no member is dropped while it may answer a read. It also checks each
- * step of the argument for that (ARCHITECTURE §5), because a stale read needs several faults at the right
- * moments, and so is rare.
+ * step of the argument for that (docs/architecture/leases.md), because a stale read needs several faults at
+ * the right moments, and so is rare.
  */
 export class LeaseObserver {
   readonly #view: ClusterView

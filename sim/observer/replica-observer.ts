@@ -169,7 +169,7 @@ export class ReplicaObserver {
 
   /**
    * ReadUnderLease: the tail answers a version query only under its own lease, and not after it was asked to
-   * leave (ARCHITECTURE §5).
+   * leave (docs/architecture/leases.md).
    */
   versionAnswered(replica: Replica, epoch: number): void {
     // Skip the check if the replica has adopted another epoch since it answered. Its current state then says
@@ -244,7 +244,7 @@ function checkServes({ chain, self, incarnation, alive, config }: Replica): void
 
 const SHARE_THE_NEXT = {
   rule: 'reads that arrive while a version query is in flight share the next one',
-  section: '3.3',
+  page: 'docs/architecture/chain.md',
 }
 
 /**

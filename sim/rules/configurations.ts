@@ -3,8 +3,9 @@ import { type ChainConfig, type Member, rotated, servingMembers } from '../../pr
 import { must } from './violation.ts'
 
 /**
- * Checks that a chain's configuration `after` may follow `before` (ARCHITECTURE §4). `overridden` means that
- * an operator has ordered a reset of the chain, which may skip epochs and replace all members.
+ * Checks that a chain's configuration `after` may follow `before` (docs/architecture/failover.md).
+ * `overridden` means that an operator has ordered a reset of the chain, which may skip epochs and replace all
+ * members.
  */
 export function checkSuccession(before: ChainConfig | null, after: ChainConfig, overridden = false): void {
   const who = after.chain

@@ -16,7 +16,7 @@ import { RuleViolation } from './violation.ts'
 
 const RULE = {
   rule: 'each part of a collection belongs to a living root, or a tombstone or a trim record covers it',
-  section: '3.2',
+  page: 'docs/architecture/collections.md',
 }
 
 /**

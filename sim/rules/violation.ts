@@ -10,12 +10,12 @@ export class Violation extends InvariantViolation {
 }
 
 /**
- * A violation of a rule in docs/ARCHITECTURE.md that is not a named invariant. An observer has detected it,
- * and it ends the run.
+ * A violation of a rule that is not a named invariant. An observer has detected it, and it ends the run.
+ * `page` is the file of the docs that states the rule.
  */
 export class RuleViolation extends Error {
-  constructor({ rule, section }: { readonly rule: string; readonly section: string }, words: string) {
-    super(`${rule} (ARCHITECTURE §${section}): ${words}`)
+  constructor({ rule, page }: { readonly rule: string; readonly page: string }, words: string) {
+    super(`${rule} (${page}): ${words}`)
     this.name = 'RuleViolation'
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Tests how the head of one chain copies the keys of moving slots from the head of another chain, page by
- * page (ARCHITECTURE §3.4).
+ * page (docs/architecture/shards.md).
  */
 import { expect, test } from 'vitest'
 import { retainEntries } from '../../chain/commit.ts'

@@ -1,4 +1,4 @@
-/** Tests wrong directories, corrupt logs and failing disks (ARCHITECTURE §9). */
+/** Tests wrong directories, corrupt logs and failing disks (docs/ARCHITECTURE.md). */
 import { execFileSync } from 'node:child_process'
 import {
   mkdirSync,

@@ -28,10 +28,10 @@ export const HANDLERS: Readonly<Record<Plane, Readonly<Record<string, Handler>>>
     'snapshot-ack': of('onSnapshotAck', 'chain/recovery/snapshot-outgoing.ts', 'CRAQ §5.2'),
     'version-query': of('onVersionQuery', READS, 'CRAQ §2.3'),
     'version-reply': of('onVersionReply', READS, 'CRAQ §2.3'),
-    barrier: of('onBarrier', BARRIER, 'ARCHITECTURE §6'),
-    'barrier-reply': of('onBarrierReply', BARRIER, 'ARCHITECTURE §6'),
+    barrier: of('onBarrier', BARRIER, 'docs/architecture/leases.md'),
+    'barrier-reply': of('onBarrierReply', BARRIER, 'docs/architecture/leases.md'),
     config: of('onConfig', 'chain/configuration.ts', 'Chain Replication §3'),
-    'config-request': of('passesFence', 'chain/step.ts', 'ARCHITECTURE §4'),
+    'config-request': of('passesFence', 'chain/step.ts', 'docs/architecture/failover.md'),
   },
   client: {
     write: of('onWrite', 'chain/write-path.ts', 'CRAQ §2.3'),
@@ -72,8 +72,8 @@ const REPLIES = ['connected', 'reply', 'pong', 'watch-event']
  * The functions that the caption names when an event comes from a timer or a disk, and not from a message.
  */
 export const TIMERS = {
-  disk: of('learnDurable', 'chain/commit.ts', 'CRAQ §2.3, ARCHITECTURE §3.1'),
-  server: of('onTick', 'chain/step.ts', 'ARCHITECTURE §3'),
+  disk: of('learnDurable', 'chain/commit.ts', 'CRAQ §2.3, docs/architecture/chain.md'),
+  server: of('onTick', 'chain/step.ts', 'docs/architecture/chain.md'),
   coordinator: of('onElectionTick', ELECTION, 'Raft §5.2'),
 } as const
 

@@ -24,7 +24,9 @@ import {
   type VersionView,
 } from './view.ts'
 
-/** The part of a lease that a server uses. The rest is a margin for clock drift (ARCHITECTURE §5). */
+/**
+ * The part of a lease that a server uses. The rest is a margin for clock drift (docs/architecture/leases.md).
+ */
 const USED_LEASE_MS = BOARD_LEASE_MS * (1 - DRIFT_BOUND)
 
 export function processView(process: SimProcess): ProcessView {

@@ -276,7 +276,7 @@ export interface CaptionView {
   /** The function that ran, and its file in the repository. */
   readonly handler: string
   readonly file: string
-  /** A section such as `CRAQ §2.3`, `Raft §5.3` or `ARCHITECTURE §4`; null where no paper describes it. */
+  /** A section of a paper, such as `CRAQ §2.3`, or a file of our docs. Null where neither describes it. */
   readonly paper: string | null
 }
 

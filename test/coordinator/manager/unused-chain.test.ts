@@ -1,6 +1,6 @@
 /**
  * Tests a newly added chain whose first members die before they have stored the chain on their disks
- * (ARCHITECTURE §4).
+ * (docs/architecture/failover.md).
  */
 import { expect, test } from 'vitest'
 import { plan } from '../../../coordinator/manager/planner.ts'

@@ -1,7 +1,7 @@
 /**
- * The model of a slot that moves between two small chains (ARCHITECTURE §3.4). It allows every order of
- * deliveries, configuration changes, requests, retries and faults. The replicas, the planner and the writing
- * client are the real code. After each step, both keys are read at every server.
+ * The model of a slot that moves between two small chains (docs/architecture/shards.md). It allows every
+ * order of deliveries, configuration changes, requests, retries and faults. The replicas, the planner and the
+ * writing client are the real code. After each step, both keys are read at every server.
  *
  * It leaves out what the model of one chain covers (`../chain/model.ts`): slow disks, joins, and leases that
  * expire. As in that model, time stands still while any server can take a step without it.

@@ -45,7 +45,7 @@ function LeaseRing({ lease }: { readonly lease: LeaseView | null }) {
   )
   return (
     <svg class="ring" ref={root} viewBox="0 0 22 22" role="img">
-      <title>lease: local strong reads are answered while it lasts (ARCHITECTURE §5)</title>
+      <title>lease: local strong reads are answered while it lasts (docs/architecture/leases.md)</title>
       <circle class="ring-back" cx="11" cy="11" r="8" />
       <circle
         class="ring-arc"
