@@ -1,4 +1,9 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { PLAIN_HOOKS } from '../../chain/plain-hooks.ts'
+import { type CoreOptions, type Extensions, newReplica } from '../../chain/state.ts'
+import { step } from '../../chain/step.ts'
+import { InvariantViolation } from '../../protocol/invariants.ts'
+import type { Core } from '../../sim/server/bare-replica.ts'
 import { replayScenario, scenarioFiles } from '../support/scenario-file.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
 
@@ -14,3 +19,29 @@ for (const file of [...CORE, ...EXTENSIONS]) {
     else expect(actual).toBe(file.text)
   })
 }
+
+/** Makes a replica without the state of the extensions, so that the core cannot rely on that state. */
+function plainCore(options: CoreOptions): Core {
+  const replica = newReplica(options, { hooks: PLAIN_HOOKS } as Extensions)
+  return { replica, step: (event, out) => step(replica, event, out) }
+}
+
+describe('without extensions, the core is CRAQ', () => {
+  for (const file of CORE) {
+    test(file.title, () => {
+      expect(replayScenario(file, new ScenarioWorld({ core: plainCore }))).toBe(file.text)
+    })
+  }
+
+  test('every other scenario needs an extension, or it belongs in core/', () => {
+    const passing = EXTENSIONS.filter((file) => {
+      try {
+        return replayScenario(file, new ScenarioWorld({ core: plainCore })) === file.text
+      } catch (error) {
+        if (error instanceof InvariantViolation) return false
+        throw error
+      }
+    })
+    expect(passing.map(({ title }) => title)).toEqual([])
+  })
+})
