@@ -19,9 +19,9 @@ import { chainPath, resetPath, serverPath } from '../runtime/cluster-znodes.ts'
 import { packageVersion } from '../runtime/package-version.ts'
 import type { ClusterSecret } from '../runtime/security/secret.ts'
 import type { TlsFiles } from '../runtime/security/tls.ts'
-import { type ServerProcess, startServerProcess } from '../server/process/server-process.ts'
 import { areWhole, doServe } from './chain-state.ts'
 import { LOOPBACK } from './forwarder.ts'
+import { type ServerProcess, startServerProcess } from './server-process.ts'
 import { REPLICAS_MAX } from './test-store-messages.ts'
 
 /** The ports for clients. All but `coordinator` are those of n1. */

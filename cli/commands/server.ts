@@ -70,7 +70,7 @@ export const serverCommand = command({
       refuseOptions(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     await refuseOpenBind(args, args.host, '--host')
     return runUntilSignal(args['log-level'], async (logger) => {
-      const { startServerProcess } = await import('../../server/process/server-process.ts')
+      const { startServerProcess } = await import('../../launcher/server-process.ts')
       const { protocolNamed } = await import('../../replication/hosts.ts')
       return startServerProcess({
         id: args.id,
