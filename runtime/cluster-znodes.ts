@@ -11,7 +11,6 @@
  */
 
 import * as v from 'valibot'
-import type { ChainNote, DrainOrder, Orders, ResetOrder, SlotOrder } from '../coordinator/manager/view.ts'
 import { type ChainConfig, configFromJson, servingMembers } from '../protocol/chain-config.ts'
 import {
   type ClusterOptions,
@@ -38,6 +37,7 @@ import {
   validItems,
 } from '../protocol/json.ts'
 import { type Fence, LEASE_MS_MAX } from '../protocol/leases.ts'
+import type { ChainNote, DrainOrder, Orders, ResetOrder, SlotOrder } from '../protocol/orders.ts'
 import { type Probation, probationSchema } from '../protocol/probation.ts'
 import { joinRanges } from '../protocol/slots.ts'
 

@@ -21,7 +21,7 @@ const MAY_IMPORT = {
   coordinator: ['protocol'],
   transport: ['protocol'],
   client: ['protocol', 'transport'],
-  runtime: ['protocol', 'coordinator', 'transport', 'client'],
+  runtime: ['protocol', 'transport', 'client'],
   'coordinator/process': ['protocol', 'coordinator', 'transport', 'client', 'runtime'],
   server: [...SHARED_LAYERS, 'redis'],
   redis: ['protocol', 'chain', 'transport', 'client', 'runtime', 'server'],

@@ -5,10 +5,10 @@
  */
 
 import { CHAIN_LIMITS } from '../chain/limits.ts'
-import type { ChainNote } from '../coordinator/manager/view.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ServerRegistration } from '../protocol/cluster.ts'
 import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } from '../protocol/ids.ts'
+import type { ChainNote } from '../protocol/orders.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { Address } from '../protocol/transport.ts'
 import { Delegations } from './clients/delegations.ts'

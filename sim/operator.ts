@@ -1,10 +1,10 @@
 import type { CoordinatorClient } from '../client/coordinator/api.ts'
 import { isCoordinatorError } from '../client/coordinator/errors.ts'
-import type { DrainOrder } from '../coordinator/manager/view.ts'
 import { cancelSlotOrders, orderChains } from '../coordinator/manager-process/chain-orders.ts'
 import { changeCluster } from '../coordinator/manager-process/cluster-znode.ts'
 import type { ChainConfig } from '../protocol/chain-config.ts'
 import { asChainId } from '../protocol/ids.ts'
+import type { DrainOrder } from '../protocol/orders.ts'
 import type { SlotRange } from '../protocol/slots.ts'
 import {
   BALANCE_ORDER_PATH,

@@ -1,9 +1,9 @@
 /** Combines the statuses of all servers into one view of the cluster. */
 
 import type { ServerStatus } from '../../client/index.ts'
-import type { ChainNote } from '../../coordinator/manager/view.ts'
 import type { Joiner } from '../../protocol/chain-config.ts'
 import { membersWanted, newestOptions } from '../../protocol/cluster.ts'
+import type { ChainNote } from '../../protocol/orders.ts'
 import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { sizeText } from '../../runtime/number-text.ts'
 import { unreadyReason } from '../../server/status/readiness.ts'

@@ -1,11 +1,11 @@
 /** Reads everything that the coordinators know about the cluster. */
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import type { ChainNote, Orders, SlotOrder } from '../../coordinator/manager/view.ts'
 import { type ChainZnode, readChain } from '../../coordinator/manager-process/chain-znode.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type ClusterOptions, membersWanted, type ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
+import type { ChainNote, Orders, SlotOrder } from '../../protocol/orders.ts'
 import type { Probation } from '../../protocol/probation.ts'
 import {
   clusterOptionsFromJson,

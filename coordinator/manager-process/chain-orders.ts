@@ -3,10 +3,10 @@ import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type ClusterOptions, isWanted } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
+import type { SlotOrder } from '../../protocol/orders.ts'
 import { chainPath, PATHS, slotOrderPath, slotOrderToJson } from '../../runtime/cluster-znodes.ts'
 import { evenSlots } from '../manager/even-slots.ts'
 import { chainIds } from '../manager/placement.ts'
-import type { SlotOrder } from '../manager/view.ts'
 import { type ChainZnode, readChain } from './chain-znode.ts'
 import { changeCluster } from './cluster-znode.ts'
 

@@ -9,6 +9,7 @@ import { type CoordinatorError, isCoordinatorError } from '../../client/coordina
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asMillis, type Millis } from '../../protocol/ids.ts'
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
+import type { ChainNote, SlotOrder } from '../../protocol/orders.ts'
 import { rangesText } from '../../protocol/slots.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import {
@@ -26,7 +27,6 @@ import type { PlannerLimits } from '../manager/limits.ts'
 import { plan } from '../manager/planner.ts'
 import { isAtRest } from '../manager/rest.ts'
 import {
-  type ChainNote,
   type FenceWrite,
   type ManagerView,
   type MoveNote,
@@ -34,7 +34,6 @@ import {
   type Plan,
   type PlannerState,
   type Proposal,
-  type SlotOrder,
 } from '../manager/view.ts'
 import { Candidacy } from './candidacy.ts'
 import { closeTree } from './close-tree.ts'

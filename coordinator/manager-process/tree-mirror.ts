@@ -18,6 +18,7 @@ import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../pr
 import type { HealthReport } from '../../protocol/health.ts'
 import { asChainId, asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import { LEASE_MS_MAX } from '../../protocol/leases.ts'
+import type { DrainOrder, Orders, SlotOrder } from '../../protocol/orders.ts'
 import type { Probation } from '../../protocol/probation.ts'
 import {
   chainFromJson,
@@ -43,7 +44,7 @@ import {
   statedMsFromJson,
   syncedPath,
 } from '../../runtime/cluster-znodes.ts'
-import type { ChainView, DrainOrder, FenceView, ManagerView, Orders, SlotOrder } from '../manager/view.ts'
+import type { ChainView, FenceView, ManagerView } from '../manager/view.ts'
 
 type TreeView = Pick<
   ManagerView,

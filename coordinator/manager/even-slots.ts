@@ -1,6 +1,6 @@
 import type { ChainId } from '../../protocol/ids.ts'
+import type { SlotOrder } from '../../protocol/orders.ts'
 import { evenSlotRanges, joinRanges, rangesWithout, type SlotRange, slotsIn } from '../../protocol/slots.ts'
-import type { SlotOrder } from './view.ts'
 
 /**
  * Returns the moves of hash slots after which all chains own equally many. As few slots move as possible.

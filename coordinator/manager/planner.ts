@@ -7,6 +7,7 @@
 
 import { type ChainConfig, serversOf } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
+import type { ChainNote, SlotOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { checkProposal } from './assertions.ts'
 import { isBalancing, isSteady, nextMove, rotationBackoffNote } from './balance.ts'
@@ -30,7 +31,6 @@ import { whereUnplaced } from './site-rules.ts'
 import { shortSites } from './sites.ts'
 import { planSlots } from './slot-moves.ts'
 import {
-  type ChainNote,
   type ChainView,
   compareKeys,
   isInGrace,
@@ -46,7 +46,6 @@ import {
   type Plan,
   type PlannerState,
   type Proposal,
-  type SlotOrder,
 } from './view.ts'
 
 /**

@@ -6,17 +6,12 @@
 import type { ChainConfig, Joiner } from '../../protocol/chain-config.ts'
 import { membersWanted } from '../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
+import type { ChainNote } from '../../protocol/orders.ts'
 import type { Cause, Probation } from '../../protocol/probation.ts'
 import { demotesSlow, wouldDrag } from './drag.ts'
 import { activeMembers, isCut, isHung, isStalled } from './evidence.ts'
 import type { PlannerLimits } from './limits.ts'
-import {
-  type ChainNote,
-  isDraining,
-  type ManagerView,
-  type PlannerState,
-  type TimedProbation,
-} from './view.ts'
+import { isDraining, type ManagerView, type PlannerState, type TimedProbation } from './view.ts'
 
 /** Slowness never leaves a chain with fewer serving members than this. */
 export const SERVING_MIN = 2

@@ -8,18 +8,11 @@
 import { type ChainConfig, headOf, lastMoveOf, type SlotMove } from '../../protocol/chain-config.ts'
 import { isWanted } from '../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../protocol/ids.ts'
+import type { ChainNote, SlotOrder } from '../../protocol/orders.ts'
 import { PROTOCOLS, supports } from '../../protocol/replication.ts'
 import { commonRanges, joinRanges, rangesHaveAll, rangesWithout, slotsIn } from '../../protocol/slots.ts'
 import { storyOf } from './move-watch.ts'
-import {
-  type ChainNote,
-  isLive,
-  type ManagerView,
-  type Proposal,
-  type ProposalStep,
-  type SlotOrder,
-  validReport,
-} from './view.ts'
+import { isLive, type ManagerView, type Proposal, type ProposalStep, validReport } from './view.ts'
 
 interface SlotPlan {
   readonly proposal: Proposal | null

@@ -3,43 +3,9 @@ import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../pr
 import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
 import type { Fence } from '../../protocol/leases.ts'
+import type { ChainNote, DrainOrder, Orders, ResetOrder, SlotOrder } from '../../protocol/orders.ts'
 import type { Probation } from '../../protocol/probation.ts'
-import type { SlotRange } from '../../protocol/slots.ts'
 import { PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
-
-/** An operator's order in the chain's `reset` znode: restart the chain from whatever data this server has. */
-export interface ResetOrder {
-  readonly server: ServerId
-  /**
-   * The incarnation (one run of the server's process) that the operator inspected. The reset is refused if
-   * the server has restarted since. Null accepts any incarnation.
-   */
-  readonly incarnation: Incarnation | null
-}
-
-/**
- * An operator can drain a server, which removes it from all its chains. This type says when the server leaves
- * each chain.
- * - `once-replaced`: when the chain has enough members without it.
- * - `at-once`: as soon as any other member is serving.
- */
-export type DrainOrder = 'once-replaced' | 'at-once'
-
-/** An operator's order to move `slots` to the chain `to`. */
-export interface SlotOrder {
-  /** Name of the znode that holds this order. */
-  readonly name: string
-  readonly to: ChainId
-  readonly slots: readonly SlotRange[]
-}
-
-/** One-time orders of operators. An order is deleted when the manager has carried it out or refused it. */
-export interface Orders {
-  /** The requested head of each chain. */
-  readonly heads: ReadonlyMap<ChainId, ServerId>
-  /** Whether to move members until the load of all servers is balanced. */
-  readonly balance: boolean
-}
 
 export const NO_ORDERS: Orders = { heads: new Map(), balance: false }
 
@@ -142,13 +108,6 @@ export interface FenceWrite extends Fence {
   readonly server: ServerId
   /** The dataVersion that the fence's znode must still have, or -1 if it must not exist. */
   readonly version: number
-}
-
-export interface ChainNote {
-  readonly chain: ChainId
-  readonly reason: string
-  /** True if the note describes work that goes well, and is not a problem. */
-  readonly isProgress?: boolean
 }
 
 /** The state of the slot move that is under way, or that is the next to begin. */

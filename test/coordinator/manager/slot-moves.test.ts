@@ -7,12 +7,12 @@ import {
   NO_ORDERS,
   newPlannerState,
   type Proposal,
-  type SlotOrder,
 } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, SlotMove } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
+import type { SlotOrder } from '../../../protocol/orders.ts'
 import { rangesText, type SlotRange } from '../../../protocol/slots.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]

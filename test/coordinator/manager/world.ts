@@ -1,13 +1,6 @@
 import { plan } from '../../../coordinator/manager/planner.ts'
 import { isAtRest } from '../../../coordinator/manager/rest.ts'
-import type {
-  ChainView,
-  DrainOrder,
-  FenceView,
-  FenceWrite,
-  ManagerView,
-  ResetOrder,
-} from '../../../coordinator/manager/view.ts'
+import type { ChainView, FenceView, FenceWrite, ManagerView } from '../../../coordinator/manager/view.ts'
 import {
   NO_ORDERS,
   newPlannerState,
@@ -27,6 +20,7 @@ import {
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { LEASE_MS } from '../../../protocol/leases.ts'
+import type { DrainOrder, ResetOrder } from '../../../protocol/orders.ts'
 import type { Placement } from '../../../protocol/site-placement.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 
