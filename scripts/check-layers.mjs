@@ -23,7 +23,7 @@ const MAY_IMPORT = {
   client: ['protocol', 'transport'],
   runtime: ['protocol', 'transport', 'client'],
   'coordinator/process': ['protocol', 'coordinator', 'transport', 'client', 'runtime'],
-  server: [...SHARED_LAYERS, 'redis'],
+  server: SHARED_LAYERS,
   redis: ['protocol', 'chain', 'transport', 'client', 'runtime', 'server'],
   replication: [...CORE_LAYERS, 'transport', 'runtime', 'coordinator/process', 'server'],
   launcher: [...DEPLOYED_LAYERS, 'replication'],
@@ -40,6 +40,7 @@ const MAY_IMPORT = {
  */
 const WHY = {
   'runtime sim': 'what is deployed must not depend on what tests it',
+  'server redis': 'launcher/ puts a server and its Redis listener together',
   'chain coordinator': 'the two planes meet only in the server',
   'coordinator chain': 'the two planes meet only in the server',
 }

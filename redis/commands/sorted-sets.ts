@@ -1,5 +1,6 @@
 /** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
 
+import type { Scored } from '../../protocol/sorted-set-layout.ts'
 import {
   newSortedSet,
   type Ranks,
@@ -7,7 +8,6 @@ import {
   scoreOf,
   sortedSetAt,
 } from '../collections/sorted/sorted-set.ts'
-import type { Scored } from '../collections/sorted/tree-node.ts'
 import { type Command, keyAt, ONE_KEY, type Run } from '../command.ts'
 import type { Space } from '../programs/program-keyspace.ts'
 import { latin1, printNumber, toScore } from '../resp/numbers.ts'

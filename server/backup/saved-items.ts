@@ -17,7 +17,7 @@ import { asKey, type Key } from '../../protocol/ids.ts'
 import { listItems } from '../../protocol/list-layout.ts'
 import { PackedMembers } from '../../protocol/packed-members.ts'
 import { rangesHave, type SlotRange, slotOf } from '../../protocol/slots.ts'
-import { storedMembers } from '../../redis/collections/sorted/sorted-set.ts'
+import { storedMembers } from '../../protocol/sorted-set-layout.ts'
 import type { StoreSnapshot } from '../storage/durable-store.ts'
 import { ITEMS_BYTES, savedCollection, savedMember } from './format.ts'
 

@@ -1,8 +1,9 @@
 /** Compares the tree of a sorted set with a sorted array. The nodes are tiny, so that the tree is deep. */
 import { expect, test } from 'vitest'
+import type { Scored } from '../../protocol/sorted-set-layout.ts'
 import { CountedTree, type NodeStore, type TreeLimits } from '../../redis/collections/sorted/counted-tree.ts'
 import { byScore } from '../../redis/collections/sorted/sorted-set.ts'
-import { type Scored, TreeNode } from '../../redis/collections/sorted/tree-node.ts'
+import { TreeNode } from '../../redis/collections/sorted/tree-node.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 15)

@@ -9,7 +9,9 @@
  * An object of this class serves one batch of commands. It reads each node once, and `flush` writes each
  * once.
  */
-import { type Branch, type Scored, TreeNode } from './tree-node.ts'
+
+import type { Scored } from '../../../protocol/sorted-set-layout.ts'
+import { type Branch, TreeNode } from './tree-node.ts'
 
 /** Keeps the nodes, except the top node, which the owner of the tree keeps. */
 export interface NodeStore {

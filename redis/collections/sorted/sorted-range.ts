@@ -2,11 +2,12 @@
  * Ranges of a sorted set: by rank, by score, or by name where all scores are equal. Each is turned into a
  * range of ranks, without reading the members within it.
  */
+
+import type { Scored } from '../../../protocol/sorted-set-layout.ts'
 import { integer, toFloat } from '../../resp/numbers.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
 import type { Args } from '../../resp/request-reader.ts'
 import type { Ranks, SortedSet } from './sorted-set.ts'
-import type { Scored } from './tree-node.ts'
 
 export type RangeType = 'rank' | 'score' | 'name'
 

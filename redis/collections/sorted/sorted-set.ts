@@ -18,6 +18,7 @@ import {
 import type { Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import type { Member } from '../../../protocol/packed-members.ts'
+import { lostNode, nodeSuffix, type Scored } from '../../../protocol/sorted-set-layout.ts'
 import type { Space } from '../../programs/program-keyspace.ts'
 import { latin1, textOf } from '../../resp/numbers.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
@@ -25,7 +26,7 @@ import { isCompact } from '../encodings.ts'
 import { idOf, memberPages, NO_VALUE, PartKeys, positionOf, rootAt, TOO_LONG } from '../parts.ts'
 import { hasTrims, leaveTrim } from '../trims.ts'
 import { CountedTree, type NodeStore, type TreeLimits } from './counted-tree.ts'
-import { bytesOfIds, idsIn, idText, type Scored, TreeNode } from './tree-node.ts'
+import { bytesOfIds, idsIn, TreeNode } from './tree-node.ts'
 
 /** A range of zero-based ranks. `to` is exclusive. */
 export interface Ranks {
@@ -57,9 +58,6 @@ const COST_OF_VISIT = 0.4
 
 /** The most bytes that follow the letter in the key of a node or of a trim's job. */
 export const ID_BYTES_MAX = 7
-/** The letter in the keys of nodes. */
-const NODE = 'n'
-const nodeSuffix = (id: number): string => NODE + idText(id)
 
 /** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
 export const scoreOf = (value: Uint8Array): number => Number(textOf(value))
@@ -405,29 +403,8 @@ export function storeSorted(space: Space, key: Key, members: readonly Scored[]):
   if (members.length > 0) newSortedSet(space, key).fill(members)
 }
 
-/**
- * Yields the members of a stored sorted set, the least first.
- *
- * @param part - reads the part whose key is that of `partsOf` followed by `suffix`.
- */
-export function storedMembers(
-  root: Root,
-  part: (suffix: string) => Uint8Array | null,
-): Generator<Scored, void> {
-  function* below(bytes: Uint8Array | null | undefined): Generator<Scored, void> {
-    const node = new TreeNode(bytes ?? lostNode())
-    if (node.height === 0) yield* node.slice()
-    else for (let i = 0; i < node.count; i++) yield* below(part(nodeSuffix(node.child(i))))
-  }
-  return below(root.body)
-}
-
 const memberOf = ({ name, score }: Scored): Member => ({
   name,
   value: scoreValue(score),
   position: positionOf(name),
 })
-
-function lostNode(): never {
-  throw new Error('a node of a sorted set is missing')
-}

@@ -1,18 +1,16 @@
 /**
  * One node of the tree that orders a sorted set (counted-tree.ts). A node is searched and changed as bytes,
- * so it is never decoded or encoded as a whole. Its first byte is its height, which is 0 for a leaf. Its
- * entries follow in order:
- *
- *     in a leaf         score (8 bytes), length of the name (2), name
- *     in an inner node  the same, then the id of a child (6) and the number of members below that child (4)
+ * so it is never decoded or encoded as a whole. protocol/sorted-set-layout.ts describes these bytes.
  */
+import {
+  ID_BYTES,
+  idText,
+  NAME_AT,
+  SCORE_BYTES,
+  type Scored,
+  SIZE_BYTES,
+} from '../../../protocol/sorted-set-layout.ts'
 import { latin1, textOf } from '../../resp/numbers.ts'
-
-/** A member of a sorted set. Members are ordered by score and, where scores are equal, by name. */
-export interface Scored {
-  readonly name: string
-  readonly score: number
-}
 
 /**
  * An entry of an inner node. Its score and name are a *separator*: all members of earlier children are less
@@ -23,10 +21,6 @@ export interface Branch extends Scored {
   readonly size: number
 }
 
-const SCORE_BYTES = 8
-const NAME_AT = SCORE_BYTES + 2
-const ID_BYTES = 6
-const SIZE_BYTES = 4
 /** A node that grows gets this much spare room, so that it is not copied for each new entry. */
 const SPARE_BYTES = 64
 
@@ -257,19 +251,6 @@ const int32At = (bytes: Uint8Array, at: number): number =>
   (uint16At(bytes, at) << 16) | uint16At(bytes, at + 2)
 const idAt = (bytes: Uint8Array, at: number): number =>
   uint16At(bytes, at) * 2 ** 32 + (int32At(bytes, at + 2) >>> 0)
-
-/** Encodes an id with one character for each byte. */
-export function idText(id: number): string {
-  const high = Math.floor(id / 2 ** 32)
-  return String.fromCharCode(
-    high >>> 8,
-    high & 0xff,
-    id >>> 24,
-    (id >>> 16) & 0xff,
-    (id >>> 8) & 0xff,
-    id & 0xff,
-  )
-}
 
 /** Encodes a list of ids. */
 export const bytesOfIds = (ids: readonly number[]): Uint8Array => latin1(ids.map(idText).join(''))

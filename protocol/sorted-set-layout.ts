@@ -1,0 +1,64 @@
+/**
+ * The stored form of the tree that orders a Redis sorted set. The top node is the body of the set's root, and
+ * every other node is a part. The first byte of a node is its height, which is 0 for a leaf. Its entries
+ * follow in order:
+ *
+ *     in a leaf         score (8 bytes), length of the name (2), name
+ *     in an inner node  the same, then the id of a child (6) and the number of members below that child (4)
+ */
+import type { Root } from './collections.ts'
+
+/** A member of a sorted set. Members are ordered by score and, where scores are equal, by name. */
+export interface Scored {
+  readonly name: string
+  readonly score: number
+}
+
+export const SCORE_BYTES = 8
+export const NAME_AT = SCORE_BYTES + 2
+export const ID_BYTES = 6
+export const SIZE_BYTES = 4
+/** The letter in the keys of nodes. */
+const NODE = 'n'
+
+export const nodeSuffix = (id: number): string => NODE + idText(id)
+
+/** Encodes an id with one character for each byte. */
+export function idText(id: number): string {
+  const high = Math.floor(id / 2 ** 32)
+  return String.fromCharCode(
+    high >>> 8,
+    high & 0xff,
+    id >>> 24,
+    (id >>> 16) & 0xff,
+    (id >>> 8) & 0xff,
+    id & 0xff,
+  )
+}
+
+/**
+ * Yields the members of a stored sorted set, the least first.
+ *
+ * @param part - reads the part whose key is that of `partsOf` followed by `suffix`.
+ */
+export function storedMembers(
+  root: Root,
+  part: (suffix: string) => Uint8Array | null,
+): Generator<Scored, void> {
+  function* below(node: Uint8Array): Generator<Scored, void> {
+    const view = new DataView(node.buffer, node.byteOffset, node.length)
+    const text: string = Reflect.apply(String.fromCharCode, null, node)
+    const isLeaf = node[0] === 0
+    for (let at = 1; at < node.length; ) {
+      const nameEnd = at + NAME_AT + view.getUint16(at + SCORE_BYTES)
+      if (isLeaf) yield { name: text.slice(at + NAME_AT, nameEnd), score: view.getFloat64(at) }
+      else yield* below(part(NODE + text.slice(nameEnd, nameEnd + ID_BYTES)) ?? lostNode())
+      at = isLeaf ? nameEnd : nameEnd + ID_BYTES + SIZE_BYTES
+    }
+  }
+  return below(root.body ?? lostNode())
+}
+
+export function lostNode(): never {
+  throw new Error('a node of a sorted set is missing')
+}
