@@ -14,6 +14,7 @@ PEERS=(
 OTHERS=(
   command:redis-cli:redis-tools
   command:chromium:chromium
+  command:openssl:openssl
   module:kazoo:python3-kazoo
   module:redis:python3-redis
   module:pytest:python3-pytest
@@ -34,8 +35,8 @@ LONG=(
   command:debootstrap:debootstrap
   file:/usr/lib/podman/netavark:netavark
   file:/usr/lib/podman/aardvark-dns:aardvark-dns
-)
-APPS=(
+  command:ip:iproute2
+  command:mkfs.ext4:e2fsprogs
   module:django_redis:python3-django-redis
   module:limits:python3-limits
   module:dogpile.cache:python3-dogpile.cache
@@ -47,9 +48,10 @@ APPS=(
 
 usage() {
   cat <<'HELP'
-Usage: scripts/install-test-servers.sh [--peers | --long | --apps] [--dry-run] [--help]
+Usage: scripts/install-test-servers.sh [--peers | --long] [--check] [--help]
 
-Installs what the tests and `catenary compare` talk to and npm does not bring. The peers of the comparison:
+Installs what `npm run test:full` and `catenary compare` talk to and npm does not bring. `npm test` needs none of it.
+The peers of the comparison:
   nats-server     the broker that the nats transport's tests start and stop, too
   etcd-server     etcd
   redis-server    Redis
@@ -57,6 +59,7 @@ Installs what the tests and `catenary compare` talk to and npm does not bring. T
 and, for other tests:
   redis-tools     redis-cli, for the tests of the redis listener
   chromium        a browser, for the tests of the pages that we write
+  openssl         makes the certificates for the tests of TLS
   python3-kazoo   a ZooKeeper client, for the tests of the zookeeper listener; with python3-pytest, python3-mock and
                   python3-objgraph for the suite that it ships (scripts/kazoo-suite.py)
   python3-redis   a client of Redis Cluster, for the tests of the redis listener
@@ -69,25 +72,21 @@ What is already there is skipped. Nothing is started, now or at the next boot: t
 Needs a Debian or Ubuntu system and the right to install packages (root, or sudo).
 
   --peers     only the peers of the comparison
-  --long      only what `npm run test:long` alone needs: PostgreSQL and Patroni (postgresql, patroni), Apache Curator and
-              a Java compiler (libcurator-recipes-java, default-jdk-headless), promtool (prometheus), Go for the
-              labs (golang-go), and containers (podman, podman-compose, runc, iptables, netavark, aardvark-dns, debootstrap)
-  --apps      only what `npm run test:apps` alone needs: PHP with its Redis extension and Symfony's cache, django-redis,
-              django-cacheops, limits and dogpile.cache
-  --dry-run   say what would be installed, and stop
+  --long      also what `npm run test:long` needs: PostgreSQL and Patroni, Apache Curator and a Java compiler, promtool,
+              Go for the labs, podman, the tools for network namespaces and disk images, and applications in PHP and Python
+  --check     install nothing: name what is missing, and fail if anything is
   --help      show this
 HELP
 }
 
-dry_run=false
+check=false
 wanted=("${PEERS[@]}" "${OTHERS[@]}")
 for argument in "$@"; do
   case "$argument" in
     --help | -h) usage; exit 0 ;;
-    --dry-run) dry_run=true ;;
+    --check) check=true ;;
     --peers) wanted=("${PEERS[@]}") ;;
-    --apps) wanted=("${APPS[@]}") ;;
-    --long) wanted=("${LONG[@]}") ;;
+    --long) wanted+=("${LONG[@]}") ;;
     *) echo "unknown argument: $argument" >&2; usage >&2; exit 2 ;;
   esac
 done
@@ -98,23 +97,27 @@ is_there() {
     command) PATH="$PATH:/usr/sbin:/usr/local/sbin" command -v "$2" >/dev/null 2>&1 ;;
     file) [ -e "$2" ] ;;
     # Debian's modules belong to Debian's python, which need not be the first in PATH.
-    module) /usr/bin/python3 -c "import $2" >/dev/null 2>&1 ;;
+    module) /usr/bin/python3 -c "import importlib.util as u; assert u.find_spec('$2')" >/dev/null 2>&1 ;;
   esac
 }
 
 missing=()
 for item in "${wanted[@]}"; do
   IFS=: read -r kind name package <<<"$item"
-  if is_there "$kind" "$name"; then echo "already there: $package"; else missing+=("$package"); fi
+  is_there "$kind" "$name" || missing+=("$package")
 done
 
 if [ "${#missing[@]}" -eq 0 ]; then
-  echo 'nothing to install'
+  echo 'all programs that the tests need are installed'
   exit 0
 fi
 
-echo "to install: ${missing[*]}"
-if $dry_run; then exit 0; fi
+echo "missing: ${missing[*]}"
+if $check; then
+  options=${*/--check/}
+  echo "On Debian or Ubuntu, this installs them: scripts/install-test-servers.sh $options" >&2
+  exit 1
+fi
 
 as_root=()
 if [ "$(id -u)" -ne 0 ]; then as_root=(sudo); fi

@@ -1,4 +1,4 @@
-// Records the data directories and a backup of a release, for test/cluster/releases.test.ts. It runs that
+// Records the data directories and a backup of a release, for test/cluster/releases.full.test.ts. It runs that
 // release's own code. Usage: node test/releases/record.mjs <built checkout> <name> [protocol] [types]
 // `types` are the collections besides hashes that are written. Default: set,zset,list.
 

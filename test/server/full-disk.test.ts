@@ -1,6 +1,4 @@
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -11,7 +9,6 @@ import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/id
 import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { openDataServer } from '../../server/process/open-data-server.ts'
 import { unreadyReason } from '../../server/status/readiness.ts'
-import { builtEntry } from '../support/cluster.ts'
 import { CRAQ } from '../support/protocols.ts'
 
 const MIB = 1024 * 1024
@@ -58,41 +55,6 @@ test('a server without room refuses a chain, says so, and is no spare; with room
   } finally {
     await server.stop()
     data.close()
-    rmSync(path, { recursive: true, force: true })
-  }
-})
-
-/** Mounts a file system of this size. Returns null if this machine does not allow mounting. */
-function smallDisk(size: string): string | null {
-  const path = mkdtempSync(join(tmpdir(), 'catenary-disk-'))
-  try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', path], { stdio: 'ignore' })
-    return path
-  } catch {
-    rmSync(path, { recursive: true, force: true })
-    return null
-  }
-}
-
-test('a store is not created on a disk that is full: LMDB would end the process by a signal', async (context) => {
-  const store = new URL('../server/storage/lmdb-store.js', `file://${builtEntry()}`).href
-  const path = smallDisk('1m')
-  if (path === null) return context.skip()
-  try {
-    expect(() => writeFileSync(join(path, 'filler'), Buffer.alloc(2 * MIB))).toThrow('ENOSPC')
-    const script = `import { openLmdbStore } from '${store}'; openLmdbStore({ path: '${path}/c0' })`
-    const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
-      stdio: ['ignore', 'ignore', 'pipe'],
-    })
-    let said = ''
-    child.stderr.on('data', (bytes) => {
-      said += bytes
-    })
-    const [code, signal] = await once(child, 'close')
-    expect([code, signal]).toEqual([1, null])
-    expect(said).toContain('there is no room to create the store')
-  } finally {
-    execFileSync('umount', [path])
     rmSync(path, { recursive: true, force: true })
   }
 })

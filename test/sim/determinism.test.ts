@@ -1,25 +1,10 @@
 /** Checks that two simulations with the same options produce exactly the same trace. */
-import { execFile } from 'node:child_process'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { simulate } from '../../sim/simulate.ts'
-import { builtEntry } from '../support/cluster.ts'
+import { firstSeeds, hashOf, SHORT, testSameTraces } from './same-traces.ts'
 
-const SHORT = {
-  faultSeconds: 1,
-  servers: 3,
-  clients: 2,
-  chains: 1,
-  shape: { coordinators: 3, thinkMs: [50, 300], znodeClients: 1, znodeThinkMs: [50, 300], pace: 2 },
-} as const
-const COUNT = process.env['CATENARY_TEST_LONG'] === undefined ? 12 : 100
-const SEEDS = Array.from({ length: COUNT }, (_, i) => 7_000 + i)
-const TWICE = SEEDS.slice(0, 10)
-const IN_WORDS = SEEDS.slice(0, 3)
-
-const hashOf = async (seed: number) => (await simulate({ seed, ...SHORT })).traceHash
+const TWICE = firstSeeds(10)
+const IN_WORDS = firstSeeds(3)
 
 async function inWords(seed: number): Promise<{ words: string[]; hash: string }> {
   const words: string[] = []
@@ -28,26 +13,7 @@ async function inWords(seed: number): Promise<{ words: string[]; hash: string }>
   return { words, hash: traceHash }
 }
 
-/** Computes the hashes with the compiled code in another process. */
-async function hashesElsewhere(seeds: readonly number[]): Promise<string[]> {
-  const url = pathToFileURL(join(builtEntry(), '..', '..', 'sim', 'simulate.js')).href
-  const program = `
-    const { simulate } = await import(${JSON.stringify(url)})
-    const hashes = []
-    for (const seed of ${JSON.stringify(seeds)})
-      hashes.push((await simulate({ seed, ...${JSON.stringify(SHORT)} })).traceHash)
-    console.log(JSON.stringify(hashes))`
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program])
-  return JSON.parse(stdout) as string[]
-}
-
-test(`${SEEDS.length} seeds have the same traces in two processes, and no two the same one`, async () => {
-  const elsewhere = hashesElsewhere(SEEDS)
-  const here: string[] = []
-  for (const seed of SEEDS) here.push(await hashOf(seed))
-  expect(here).toEqual(await elsewhere)
-  expect(new Set(here).size).toBe(SEEDS.length)
-})
+testSameTraces(12)
 
 test('what ran before in the process changes nothing', async () => {
   const first: string[] = []

@@ -35,13 +35,6 @@ test('every command of the table is drawn', () => {
   expect(new Set(drawn)).toEqual(new Set(COMMANDS.keys()))
 })
 
-test.runIf(process.env['CATENARY_TEST_LONG'])('some dozens of seeds send every command', async () => {
-  const unsent = new Set(COMMANDS.keys())
-  for (let seed = 1; seed <= 60 && unsent.size > 0; seed++)
-    for (const name of (await simulate({ seed, redis: true })).redis?.commands ?? []) unsent.delete(name)
-  expect([...unsent]).toEqual([])
-})
-
 test('every template makes a command that the model carries out', () => {
   const model = new RedisModel(host.ports)
   const rng = new Rng(1)

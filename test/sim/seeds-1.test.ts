@@ -1,4 +1,4 @@
-/** Random clusters under random faults. `npm test` runs five seeds, and `test:long` fifteen more. */
+/** Runs random clusters under random faults. */
 import { seedsAreWell } from './seeds.ts'
 
 seedsAreWell(1, 5)

@@ -1,6 +1,6 @@
 /**
  * The side-by-side runs of several protocols (races) that chapter 15 shows. Their conditions are in
- * compare/experiments/race. test/learn/page/chapters/races.test.ts checks each sentence for the reader against the
+ * compare/experiments/race. test/learn/page/chapters/races.full.test.ts checks each sentence for the reader against the
  * simulated run.
  */
 import { parseDescription } from '../../../compare/description/description.ts'

@@ -4,7 +4,7 @@
  * displays a still picture of that moment until the simulation gets there.
  *
  * The folder stills/ has a file for each race, with a line for each protocol.
- * test/learn/page/chapters/races.test.ts writes the files, and fails if they differ from the simulation.
+ * test/learn/page/chapters/races.full.test.ts writes the files, and fails if they differ from the simulation.
  */
 import type { RaceScenario } from '../chapters/chapter.ts'
 import { type ProtocolName, requestsOf } from './conditions.ts'

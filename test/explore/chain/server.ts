@@ -142,7 +142,7 @@ const BEGINNING_MS = 10_000
  *
  * A timestamp is written as its age. Once its timeout has passed, a greater age makes no difference, so the
  * age is capped at the timeout. Some timeouts are checked only at the next tick, when the age is one time
- * step greater, so their cap is one step lower. `test/explore/chain.test.ts` compares runs with and without
+ * step greater, so their cap is one step lower. `test/explore/chain.full.test.ts` compares runs with and without
  * these rules.
  */
 function rulesAt(nowMs: number): CanonicalRules {

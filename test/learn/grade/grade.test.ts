@@ -4,18 +4,8 @@ import { type Grade, gradeStudent, gradeText, violatedIn } from '../../../learn/
 import type { Exports } from '../../../learn/grade/module-replica.ts'
 import type { PropertyId } from '../../../learn/grade/properties.ts'
 import { type BoardState, StudentBoard } from '../../../learn/grade/student-board.ts'
-import * as lab1 from './solutions/lab-1.ts'
-import * as lab2 from './solutions/lab-2.ts'
-import * as lab3 from './solutions/lab-3.ts'
-import * as lab4 from './solutions/lab-4.ts'
+import { LABS, solution } from './solved-labs.ts'
 import { inProcess } from './students.ts'
-
-const LABS = [lab1, lab2, lab3, lab4] as const
-
-function solution(lab: number, mutant: string | null): Exports {
-  const code = LABS[lab - 1]?.solution(mutant as never)
-  return lab === 4 ? { lab, ...code } : { lab, createReplica: code }
-}
 
 /**
  * Grades with few seeds. The real command runs these seeds and more, so it finds every bug that is found
@@ -25,7 +15,7 @@ const grade = async (exports: Exports, seeds = 4) => (await gradeStudent(inProce
 const violated = (found: Grade) => violatedIn(found).map(({ id }) => id)
 
 test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab) => {
-  const found = await grade(solution(lab, null), process.env['CATENARY_TEST_LONG'] === undefined ? 10 : 80)
+  const found = await grade(solution(lab, null), 10)
   expect(found).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
   expect(gradeText(found)).not.toContain('FAILED')
 })

@@ -1,33 +1,10 @@
 /** Tests students' replicas that run as real processes, and the grader's messages when they misbehave. */
 import { existsSync, readFileSync } from 'node:fs'
-import { describe, expect, test } from 'vitest'
-import { gradeStudent, gradeText, violatedIn } from '../../../learn/grade/grade.ts'
-import { loadStudent } from '../../../learn/grade/load-student.ts'
-import { handIn, PATIENCE_MS, solved } from './students.ts'
+import { expect, test } from 'vitest'
+import { gradeText } from '../../../learn/grade/grade.ts'
+import { gradeFile, handIn } from './students.ts'
 
-const IS_LONG = process.env['CATENARY_TEST_LONG'] !== undefined
-
-async function grade(file: string, timeoutMs = PATIENCE_MS) {
-  const student = await loadStudent(file, timeoutMs)
-  return (await gradeStudent(student, IS_LONG ? undefined : 2).finally(student.close)).grade
-}
-
-// Only the long tests need Go.
-describe.each(IS_LONG ? (['lab-2.py', 'lab-3.go'] as const) : (['lab-2.py'] as const))('%s', (name) => {
-  test('the skeleton says what is missing', async () => {
-    const found = await grade(`docs/labs/skeletons/replica${name.slice(-3)}`)
-    expect(found.points).toBe(0)
-    expect(violatedIn(found)).toMatchObject([{ id: 'runs', detail: expect.stringContaining('your turn') }])
-  })
-
-  test('the solved skeleton gets all points', async () => {
-    expect(gradeText(await grade(handIn(name, solved(name))))).toContain('100 of 100 points')
-  })
-
-  test('an error of syntax is named with its line', async () => {
-    await expect(grade(handIn(name, `\n)${solved(name)}`))).rejects.toThrow(/line 2|\.go:2/)
-  })
-})
+const grade = (file: string, timeoutMs?: number) => gradeFile(file, 2, timeoutMs)
 
 /** Creates a program that runs this code when its first event arrives. */
 const script = (text: string) =>

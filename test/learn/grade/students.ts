@@ -1,9 +1,12 @@
 /** Students' submissions for tests: modules that run in this process, and files. */
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { extname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { gradeStudent } from '../../../learn/grade/grade.ts'
 import type { LoadedStudent } from '../../../learn/grade/load-student.ts'
+import { loadStudent } from '../../../learn/grade/load-student.ts'
 import { type Exports, labOf, moduleReplica } from '../../../learn/grade/module-replica.ts'
 import { type Effect, readEffect } from '../../../learn/grade/protocol.ts'
 
@@ -45,4 +48,10 @@ export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
     readFileSync(`test/learn/grade/solutions/${solution}`, 'utf8') +
     skeleton.slice(skeleton.search(/^.* The rest of this file/m))
   )
+}
+
+/** Grades a file as the command does, with this many seeds. */
+export async function gradeFile(file: string, seeds?: number, timeoutMs = PATIENCE_MS) {
+  const student = await loadStudent(file, timeoutMs)
+  return (await gradeStudent(student, seeds).finally(student.close)).grade
 }

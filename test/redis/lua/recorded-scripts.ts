@@ -53,3 +53,8 @@ export const shown = (reply: string): string =>
     .join('\n')
 
 const escaped = (character: string) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
+
+/** The files with scripts and their recorded replies. */
+export const SCRIPT_FILES = ['scripts.txt', 'libraries.txt', 'applications.txt'].map(
+  (name) => new URL(name, import.meta.url),
+)

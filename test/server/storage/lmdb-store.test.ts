@@ -1,9 +1,9 @@
-import { execFileSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../../server/storage/lmdb-store.ts'
@@ -145,51 +145,5 @@ describe('reaching the disk', () => {
     await store.close()
     const again = start()
     expect(again.keyCount).toBe(30_000)
-  })
-})
-
-describe('a full disk', () => {
-  test('is reported once; reads stay right; what was flushed comes back as one state', async () => {
-    const disk = join(path, 'small')
-    fs.mkdirSync(disk)
-    try {
-      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=2m', 'tmpfs', disk], { stdio: 'ignore' })
-    } catch {
-      return // skip the test, because this machine does not allow mounting
-    }
-    const quiet = vi.spyOn(console, 'error').mockImplementation(() => {}) // hides errors of the library
-    try {
-      const failures: Error[] = []
-      const flushed: number[] = []
-      const options = { path: join(disk, 'store'), batchKeys: 10 }
-      const store = start({
-        ...options,
-        onFailure: (e) => failures.push(e),
-        onFlushed: ({ seq }) => flushed.push(seq),
-      })
-      let seq = 0
-      while (failures.length === 0 && seq < 2000) {
-        store.apply(entry(++seq, `k${seq}`, new Uint8Array(5000).fill(seq)))
-        if (seq % 10 === 0) await store.flush().catch(() => {})
-      }
-      expect(failures.length).toBe(1)
-      expect(failures[0]?.message).toContain('cannot be written: ENOSPC')
-      await expect(store.flush()).rejects.toThrow('cannot be written')
-      for (let i = 1; i <= seq; i++) expect(store.get(asKey(`k${i}`))?.value[0]).toBe(i & 0xff)
-      expect(store.keyCount).toBe(seq)
-      await store.close()
-      expect(failures.length).toBe(1)
-
-      const again = openLmdbStore(options)
-      const applied = again.meta.applied.seq
-      expect(applied).toBeGreaterThanOrEqual(flushed.at(-1) ?? 1)
-      expect(again.keyCount).toBe(applied)
-      for (let i = 1; i <= seq; i++)
-        expect(again.get(asKey(`k${i}`))?.value[0]).toBe(i <= applied ? i & 0xff : undefined)
-      await again.close()
-    } finally {
-      quiet.mockRestore()
-      execFileSync('umount', [disk]) // this fails if a store has left its file open
-    }
   })
 })

@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
-import type { TestCluster } from '../support/cluster.ts'
-import { memberAt, ms, until, untilDropped } from '../support/cluster.ts'
-import { ClusterLoad } from '../support/cluster-load.ts'
+import type { TestCluster } from '../../support/cluster.ts'
+import { memberAt, ms, until, untilDropped } from '../../support/cluster.ts'
+import { ClusterLoad } from '../../support/cluster-load.ts'
 
 export const SESSION_TIMEOUT_MS = 2000
 /**

@@ -1,32 +1,33 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+/**
+ * Checks the checker on histories with known verdicts that other people have recorded: Porcupine's test data.
+ * They are not in the repository. `CATENARY_TEST_HISTORIES` names a folder that has them in `jepsen-etcd/`
+ * and `kv/`. Without it, these tests are skipped.
+ */
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { check } from '../../../sim/checker/check.ts'
 import { readHistory } from '../../../sim/checker/formats/read-history.ts'
 
-/** The folder with Porcupine's test data: histories with known verdicts. It is outside the repository. */
-const FOLDER = fileURLToPath(new URL('../../../../shared/histories/', import.meta.url))
+const FOLDER = process.env['CATENARY_TEST_HISTORIES'] ?? ''
 const LINEARIZABLE_ETCD = ['002', '005', '007', '018', '025', '031', '038', '045', '048', '049']
 
-function filesIn(folder: string): readonly string[] {
-  if (!existsSync(FOLDER))
-    throw new Error(`${FOLDER} is missing: these tests need the recorded histories there`)
-  return readdirSync(`${FOLDER}${folder}`)
-}
+const filesIn = (folder: string) =>
+  FOLDER === '' ? ['CATENARY_TEST_HISTORIES is not set'] : readdirSync(join(FOLDER, folder))
 
 function examine(path: string, options: { partition?: boolean } = {}) {
-  const { operations, model, initial } = readHistory(readFileSync(`${FOLDER}${path}`, 'utf8'))
+  const { operations, model, initial } = readHistory(readFileSync(join(FOLDER, path), 'utf8'))
   return check(operations, { model, initial, ...options }).conclusion
 }
 
-describe('recorded by Jepsen: one register of etcd', () => {
+describe.skipIf(FOLDER === '')('recorded by Jepsen: one register of etcd', () => {
   test.each(filesIn('jepsen-etcd'))('%s', (name) => {
     const isGood = LINEARIZABLE_ETCD.some((number) => name === `etcd_${number}.log`)
     expect(examine(`jepsen-etcd/${name}`)).toBe(isGood ? 'linearizable' : 'not-linearizable')
   })
 })
 
-describe('recorded from key-value stores', () => {
+describe.skipIf(FOLDER === '')('recorded from key-value stores', () => {
   const files = filesIn('kv')
   const expected = (name: string) => (name.includes('-ok') ? 'linearizable' : 'not-linearizable')
   test.each(files)('%s, key by key', (name) => expect(examine(`kv/${name}`)).toBe(expected(name)))

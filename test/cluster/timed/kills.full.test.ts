@@ -1,5 +1,5 @@
 import { test } from 'vitest'
-import { STORY_TIMEOUT_MS, withCluster } from '../support/cluster.ts'
+import { STORY_TIMEOUT_MS, withCluster } from '../../support/cluster.ts'
 import { killEachMember, SESSION_TIMEOUT_MS } from './kill-story.ts'
 
 test(

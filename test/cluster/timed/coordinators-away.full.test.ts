@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { DataServerStatus } from '../../protocol/status.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
 import {
   memberAt,
   ms,
@@ -9,9 +9,9 @@ import {
   until,
   untilDropped,
   withCluster,
-} from '../support/cluster.ts'
-import { ClusterLoad } from '../support/cluster-load.ts'
-import { DirectServer } from '../support/direct-server.ts'
+} from '../../support/cluster.ts'
+import { ClusterLoad } from '../../support/cluster-load.ts'
+import { DirectServer } from '../../support/direct-server.ts'
 
 const SESSION_TIMEOUT_MS = 2000
 

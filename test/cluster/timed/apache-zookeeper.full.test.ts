@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest'
-import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
-import type { Client } from '../../client/index.ts'
-import { publishAtOnce, readAtOnce } from '../../client/recipes/configuration.ts'
-import { addTo } from '../../client/recipes/counter.ts'
-import { enterBarrier } from '../../client/recipes/double-barrier.ts'
-import { acquireLock, acquireSimpleLock } from '../../client/recipes/lock.ts'
-import { dequeue, enqueue } from '../../client/recipes/queue.ts'
-import { guardQuota } from '../../coordinator/manager-process/quota-guard.ts'
-import { sessionBounds } from '../../coordinator/process/listener-limits.ts'
-import { negotiateTimeout } from '../../coordinator/znodes/session-clock.ts'
-import { addressIn } from '../../protocol/address.ts'
-import { treeAccess } from '../../runtime/security/tree-access.ts'
-import { RawClient } from '../coordinator/process/raw-client.ts'
-import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
+import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import type { Client } from '../../../client/index.ts'
+import { publishAtOnce, readAtOnce } from '../../../client/recipes/configuration.ts'
+import { addTo } from '../../../client/recipes/counter.ts'
+import { enterBarrier } from '../../../client/recipes/double-barrier.ts'
+import { acquireLock, acquireSimpleLock } from '../../../client/recipes/lock.ts'
+import { dequeue, enqueue } from '../../../client/recipes/queue.ts'
+import { guardQuota } from '../../../coordinator/manager-process/quota-guard.ts'
+import { sessionBounds } from '../../../coordinator/process/listener-limits.ts'
+import { negotiateTimeout } from '../../../coordinator/znodes/session-clock.ts'
+import { addressIn } from '../../../protocol/address.ts'
+import { treeAccess } from '../../../runtime/security/tree-access.ts'
+import { RawClient } from '../../coordinator/process/raw-client.ts'
+import { withApacheZooKeeper } from '../../support/apache-zookeeper.ts'
 import {
   memberAt,
   STORY_TIMEOUT_MS,
@@ -20,9 +20,9 @@ import {
   until,
   untilDropped,
   withCluster,
-} from '../support/cluster.ts'
-import { ClusterLoad } from '../support/cluster-load.ts'
-import { expectGuarded } from '../support/quota-guard.ts'
+} from '../../support/cluster.ts'
+import { ClusterLoad } from '../../support/cluster-load.ts'
+import { expectGuarded } from '../../support/quota-guard.ts'
 
 const TICK_MS = 200
 const SESSION_TIMEOUT_MS = 3000

@@ -7,12 +7,12 @@ import { spawn } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from 'vitest'
-import { mdTable } from '../../compare/report/markdown-table.ts'
-import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { SILENCE_MS } from '../../protocol/cluster.ts'
-import { asChainId } from '../../protocol/ids.ts'
-import { chainFromJson, chainPath } from '../../runtime/cluster-znodes.ts'
+import { mdTable } from '../../../compare/report/markdown-table.ts'
+import type { LocalCluster } from '../../../launcher/local-cluster.ts'
+import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { SILENCE_MS } from '../../../protocol/cluster.ts'
+import { asChainId } from '../../../protocol/ids.ts'
+import { chainFromJson, chainPath } from '../../../runtime/cluster-znodes.ts'
 import {
   memberAt,
   membersOf,
@@ -21,9 +21,9 @@ import {
   type TestCluster,
   until,
   withCluster,
-} from '../support/cluster.ts'
-import { ClusterLoad } from '../support/cluster-load.ts'
-import { FOR_EVER_MS, MemberFaults } from '../support/member-faults.ts'
+} from '../../support/cluster.ts'
+import { ClusterLoad } from '../../support/cluster-load.ts'
+import { FOR_EVER_MS, MemberFaults } from '../../support/member-faults.ts'
 
 interface Scene {
   readonly cluster: LocalCluster

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { STORY_TIMEOUT_MS, withCluster } from '../support/cluster.ts'
-import { startNatsServer } from '../support/nats-server.ts'
+import { STORY_TIMEOUT_MS, withCluster } from '../../support/cluster.ts'
+import { startNatsServer } from '../../support/nats-server.ts'
 import { killEachMember, SESSION_TIMEOUT_MS } from './kill-story.ts'
 
 test('over a broker: the same deaths, and the broker’s own, lose nothing', {

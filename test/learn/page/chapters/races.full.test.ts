@@ -238,7 +238,7 @@ test.each(RACES)(
       expect(check(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
     }
     const advice =
-      'If the cores have changed, renew the stills: CATENARY_TEST_LONG=1 npx vitest run page-chapters/races -u'
+      'If the cores have changed, renew the stills: npx vitest run chapters/races -u'
     await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
       `../../learn/page/race/stills/${id}.jsonl`,
       advice,

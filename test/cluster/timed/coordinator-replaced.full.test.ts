@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { builtEntry, STORY_TIMEOUT_MS } from '../support/cluster.ts'
-import { replaceVoters } from './replace-coordinator-story.ts'
+import { builtEntry, STORY_TIMEOUT_MS } from '../../support/cluster.ts'
+import { replaceVoters } from '../replace-coordinator-story.ts'
 
 test('voters are replaced, the leader among them, while writes go on: none waits for long', {
   timeout: STORY_TIMEOUT_MS,

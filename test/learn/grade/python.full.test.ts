@@ -1,0 +1,3 @@
+import { testSkeleton } from './skeletons.ts'
+
+testSkeleton('lab-2.py', 2)

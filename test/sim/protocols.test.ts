@@ -1,0 +1,15 @@
+/** Runs each replication protocol in the simulator. The other tiers have more seeds, and longer ones. */
+import { expect, test } from 'vitest'
+import { isLinearizable, REPLICATIONS } from '../../protocol/replication.ts'
+import { simulate } from '../../sim/simulate.ts'
+
+const RUNS = REPLICATIONS.filter(isLinearizable).flatMap((replication) =>
+  [1, 2].map((seed) => ({ replication, seed })),
+)
+
+test.each(RUNS)('$replication survives the faults of seed $seed', async (run) => {
+  const result = await simulate({ faultSeconds: 5, clients: 4, redis: false, ...run })
+  expect(result).toMatchObject({ failure: null, undecided: 0 })
+  expect(result.faultsDone).toBeGreaterThan(0)
+  expect(result.operations.ok).toBeGreaterThan(20)
+})

@@ -1,0 +1,4 @@
+/** Runs random clusters under random faults. */
+import { seedsAreWell } from './seeds.ts'
+
+seedsAreWell(6, 20)

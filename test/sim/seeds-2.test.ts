@@ -1,4 +1,0 @@
-/** Random clusters under random faults. `npm test` runs five seeds, and `test:long` fifteen more. */
-import { seedsAreWell } from './seeds.ts'
-
-seedsAreWell(6, 20)
