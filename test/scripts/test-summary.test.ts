@@ -14,23 +14,36 @@ const GREEN = {
 function summary(report: object | string | null, status: number): Outcome {
   const text = typeof report === 'string' ? report : JSON.stringify(report)
   const root = tree(report === null ? {} : { 'report.json': text })
-  return runScript('test-summary.mjs', '--report', join(root, 'report.json'), '--status', String(status))
+  return runScript('test-summary.mjs', '--status', String(status), join(root, 'report.json'))
 }
 
 test('a good run', () => {
-  expect(summary(GREEN, 0)).toEqual({ status: 0, lines: ['5 passed, 0 failed'] })
+  expect(summary(GREEN, 0)).toEqual({ status: 0, lines: ['5 passed, 0 failed, 0 skipped'] })
 })
 
-test('skipped tests are shown, and not as passed', () => {
-  expect(summary({ ...GREEN, numPendingTests: 1, numTodoTests: 1 }, 0).lines).toEqual([
-    '2 skipped',
-    '5 passed, 0 failed',
+test('skipped tests are named, and not counted as passed', () => {
+  const file = {
+    name: 'a.test.ts',
+    status: 'passed',
+    assertionResults: [{ status: 'skipped', fullName: 'needs root' }],
+  }
+  expect(summary({ ...GREEN, numPendingTests: 1, numTodoTests: 1, testResults: [file] }, 0).lines).toEqual([
+    'a.test.ts: skipped: needs root',
+    '5 passed, 0 failed, 2 skipped',
   ])
+})
+
+test('the reports of several steps are added up', () => {
+  const root = tree({ a: JSON.stringify(GREEN), b: JSON.stringify({ ...GREEN, numFailedTests: 1 }) })
+  expect(runScript('test-summary.mjs', '--status', '0', join(root, 'a'), join(root, 'b'))).toEqual({
+    status: 1,
+    lines: ['10 passed, 1 failed, 0 skipped'],
+  })
 })
 
 test('failed tests keep the status of the run', () => {
   const report = { ...GREEN, numFailedTests: 2, success: false }
-  expect(summary(report, 7)).toEqual({ status: 7, lines: ['5 passed, 2 failed'] })
+  expect(summary(report, 7)).toEqual({ status: 7, lines: ['5 passed, 2 failed, 0 skipped'] })
   expect(summary(report, 0).status).toBe(1)
 })
 
@@ -38,13 +51,16 @@ test('a file that does not load counts as a failure', () => {
   const broken = { name: 'a.test.ts', status: 'failed', assertionResults: [] }
   const { status, lines } = summary({ ...GREEN, success: false, testResults: [broken] }, 1)
   expect(status).toBe(1)
-  expect(lines).toEqual(['a.test.ts: failed outside of its tests', '5 passed, 1 failed'])
+  expect(lines).toEqual(['a.test.ts: failed outside of its tests', '5 passed, 1 failed, 0 skipped'])
 })
 
 test('a failure outside of all tests is not hidden', () => {
   expect(summary(GREEN, 124)).toEqual({
     status: 124,
-    lines: ['every test passed, but the run failed (exit status 124): see above', '5 passed, 1 failed'],
+    lines: [
+      'every test passed, but the run failed (exit status 124): see above',
+      '5 passed, 1 failed, 0 skipped',
+    ],
   })
   expect(summary({ ...GREEN, success: false }, 0).status).toBe(1)
 })
@@ -52,7 +68,7 @@ test('a failure outside of all tests is not hidden', () => {
 test.each([null, '{"numPas'])('a run without a whole report failed: %s', (report) => {
   expect(summary(report, 2)).toEqual({
     status: 2,
-    lines: ['the tests did not run to their end (exit status 2)', '0 passed, 1 failed'],
+    lines: ['the tests did not run to their end (exit status 2)', '0 passed, 1 failed, 0 skipped'],
   })
   expect(summary(report, 0).status).toBe(1)
 })

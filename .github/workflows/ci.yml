@@ -1,0 +1,26 @@
+# Runs .ci/run: README's commands in a bare clone, the full tests, and a share of the long tests.
+name: ci
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    # The tests use Debian's packages. The long tests make network namespaces and mount file systems.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --shm-size=2g
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The number of commits chooses the share of the long tests.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
+      - run: bash .ci/run
