@@ -39,8 +39,6 @@ import { SESSION_MS, SHUT_OUT } from '../server/membership/own-tree.ts'
 import { openDataServer } from '../server/process/open-data-server.ts'
 import { openServerHttp } from '../server/process/server-http.ts'
 import { FSYNC } from '../server/storage/chain-log.ts'
-import { checkOldDirectory } from '../server/upgrade/old-directory.ts'
-import { awaitWholeCluster } from '../server/upgrade/whole-cluster.ts'
 import { checkTransport, openClientTransport } from '../transport/open-client.ts'
 
 interface ServerProcessOptions {
@@ -323,20 +321,7 @@ function faultLines(logger: Logger): (error: unknown) => void {
 /** @throws if the directory belongs to another cluster and remembers nothing of this one. */
 async function findCluster(options: ServerProcessOptions, ports: ControlPorts, data: DataDirectory) {
   const memory = new ClusterMemory(data.path)
-  if (data.isOutdated) {
-    const protocol = memory.options && options.protocolNamed(memory.options.replication)
-    await checkOldDirectory(options.id, data, protocol)
-  }
-  // If the data directory has an old format, wait for the coordinators before upgrading it. The coordinators
-  // of the new release may refuse their own old directories. The operator must then go back to the old
-  // release, which must still be able to open this directory.
-  const startsAlone = memory.options !== null && !data.isOutdated
-  const cluster = await clusterOptions(options, ports, { remembered: memory.options, startsAlone })
-  if (data.isOutdated) {
-    const client = ports.openSession({ ...sessionOf(options), renewExpired: true })
-    await awaitWholeCluster(client, { id: options.id, cluster, logger: options.logger })
-    await client.close()
-  }
+  const cluster = await clusterOptions(options, ports, memory.options)
   data.adoptCluster(cluster.clusterId)
   memory.learnOptions(cluster)
   await memory.flush()
@@ -362,12 +347,12 @@ const PATIENCE_MS = 5000
 async function clusterOptions(
   options: ServerProcessOptions,
   { openSession }: Pick<ControlPorts, 'openSession'>,
-  { remembered, startsAlone }: { remembered: ClusterOptions | null; startsAlone: boolean },
+  remembered: ClusterOptions | null,
 ): Promise<ClusterOptions> {
   const client = openSession(sessionOf(options))
   let isLate = false
   const patience = setTimeout(() => {
-    isLate = startsAlone
+    isLate = remembered !== null
     if (isLate) void client.close() // this aborts the pending request
   }, PATIENCE_MS)
   const waiting = setInterval(() => {

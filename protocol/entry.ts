@@ -41,8 +41,8 @@ export interface SessionChange {
   /** Opens the session whose id is this entry's seq. */
   readonly opens?: boolean
   /**
-   * The user who opens the session, and who alone may use it (see `ownerOf`). It is absent in entries of
-   * older releases; the owner is then `OPERATORS`, which stands for no particular user.
+   * The user who opens the session, and who alone may use it (see `ownerOf`). If it is absent, the
+   * owner is `OPERATORS`, which stands for no particular user.
    */
   readonly owner?: string
   /** Sessions that were idle for too long. Their results are forgotten. */

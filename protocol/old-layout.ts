@@ -1,9 +1,9 @@
 /**
  * The layout in which earlier builds stored lists and sorted sets: one part for each item of a list, and two
- * for each member of a sorted set. Servers do not read it any more. It is known here only to refuse such data
- * directories, and to restore such backups. These constants must not follow changes of `collections.ts`.
+ * for each member of a sorted set. Backups of formats 1 and 2 have this layout, and only `restore` reads it.
+ * These constants must not follow changes of `collections.ts`.
  */
-import { type CollectionType, isReserved, isRoot, RESERVED } from './collections.ts'
+import { type CollectionType, isRoot, RESERVED } from './collections.ts'
 import { asKey, type Key } from './ids.ts'
 
 const PART = `${RESERVED}p`
@@ -55,9 +55,3 @@ export function oldPartIn(key: Key): OldPart | null {
 /** Returns the type of a root that an earlier build wrote, or null for a plain value. */
 export const oldTypeOf = (value: Uint8Array): CollectionType | null =>
   isRoot(value) ? (TYPES[value[TYPE_AT] ?? 0] ?? null) : null
-
-/** Whether an item or a write of an earlier build belongs to a list or a sorted set. */
-export function hasOldLayout({ key, value }: { key: Key; value: Uint8Array | null }): boolean {
-  const type = isReserved(key) ? oldPartIn(key)?.type : value && oldTypeOf(value)
-  return type === 'list' || type === 'zset'
-}

@@ -1,14 +1,13 @@
 /** Maps each protocol listed in protocol/replication.ts to its implementation. */
 
 import type { Rng } from '../coordinator/raft/events.ts'
-import { hasFixedMembers, PROTOCOLS, type Replication, supports } from '../protocol/replication.ts'
+import { PROTOCOLS, type Replication } from '../protocol/replication.ts'
 import type { HostOptions, ReplicaHost, ReplicationProtocol } from '../server/hosting/replica-host.ts'
 import { AbdHost } from './abd/host.ts'
 import { ChainHost } from './chain/host.ts'
 import { HermesHost } from './hermes/host.ts'
 import { PrimaryBackupHost } from './primary-backup/host.ts'
 import { QuorumHost } from './quorum/quorum-host.ts'
-import { holdsProgram } from './quorum/quorum-log.ts'
 
 /** Returns random numbers for one purpose. The simulator derives them from its seed and the label. */
 type RngFor = (label: string) => Rng
@@ -31,5 +30,4 @@ const HOSTS: Record<Replication, (options: HostOptions, rngFor: RngFor) => Repli
 export const protocolNamed = (name: Replication, rngFor: RngFor): ReplicationProtocol => ({
   ...PROTOCOLS[name],
   makeHost: (options) => HOSTS[name](options, rngFor),
-  ...(hasFixedMembers(name) && supports(PROTOCOLS[name], 'call') && { holdsProgram }),
 })

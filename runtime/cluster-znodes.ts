@@ -119,7 +119,7 @@ export function chainFromJson(chain: ChainId, json: string): ChainConfig | null 
 const annotationsSchema = lenientObject({ clusterId: ifValid(v.string()), reason: ifValid(v.string()) })
 
 /**
- * Returns the id of the cluster for which a configuration was written, or null if an older release wrote it.
+ * Returns the id of the cluster for which a configuration was written, or null if it names none.
  */
 export const ownerFromJson = (json: string): string | null =>
   parseJson(annotationsSchema, json)?.clusterId ?? null

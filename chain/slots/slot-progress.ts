@@ -27,7 +27,7 @@ export function updateProgress({ slots, store, limits, nowMs }: Replica): void {
   if (nowMs - progress.reportedAt < limits.moveReportMs) return
   const { move, steps } = progress
   const { copy } = slotStateOf(store.get(STATE_KEY))
-  progress.report = { move, steps, bytes: copy?.move === move ? (copy.bytes ?? 0) : 0 }
+  progress.report = { move, steps, bytes: copy?.move === move ? copy.bytes : 0 }
   progress.reportedAt = nowMs
 }
 

@@ -61,8 +61,8 @@ export interface SlotCopy {
   readonly hasAll: boolean
   /** How many keys have been copied, not counting internal keys such as the fields of a hash. */
   readonly keys: number
-  /** The size of the copied keys and values. Records of older versions lack it. */
-  readonly bytes?: number
+  /** The size of the copied keys and values. */
+  readonly bytes: number
   /**
    * Null until the copy is complete. Then it is the epoch in which the old owner of the slots sent its last
    * page, after it had stopped writing them.

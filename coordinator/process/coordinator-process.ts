@@ -14,13 +14,13 @@ import { followUsers, guardOf } from '../../runtime/security/guard.ts'
 import { linkProof, noteBroker } from '../../runtime/security/link-proof.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { NodeTls, type TlsFiles } from '../../runtime/security/tls.ts'
+import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { diskSpaceAt } from '../../runtime/storage/disk-space.ts'
 import { checkTransport } from '../../transport/open-client.ts'
 import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
 import { membersOf } from './ask-members.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
-import { openCoordinatorDirectory } from './coordinator-directory.ts'
 import { type EnsembleMember, type ListenerSettings, ownMember, refuseFreePorts } from './options.ts'
 import { type CoordinatorStatus, unreadyReason } from './status.ts'
 
@@ -74,7 +74,7 @@ export async function startCoordinatorProcess(
   checkTransport(options.transport)
   ownMember(options) // validate the member list before creating a directory
   refuseFreePorts({ ...options, joins: join !== null })
-  const data = openCoordinatorDirectory({ path: options.dataPath, id, logger })
+  const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
   if (secret !== null) noteBroker(options.transport, logger)
   const tls = NodeTls.of(options.tls ?? null, logger)
   const guard = guardOf({ secret, former: options.formerSecret ?? null, tls, logger })

@@ -16,7 +16,6 @@ import type { MemberId } from '../raft/ids.ts'
 import { asMemberId } from '../raft/ids.ts'
 import { newestOf } from '../raft/membership.ts'
 import { ListenerListener } from '../zookeeper/listener.ts'
-import { raftWalOf } from './coordinator-directory.ts'
 import { CoordinatorMember } from './member.ts'
 import { addressesOf } from './member-addresses.ts'
 import type { MemberPorts, PeerPort } from './member-ports.ts'
@@ -61,7 +60,7 @@ const SOLE_ELECTION_MS_MAX = 1000
  * once wrote: {@link WalCorruptError}, {@link WalForeignError}, {@link SnapshotCorruptError}.
  *
  * @example
- * const data = openCoordinatorDirectory({ path: 'data/coordinator-1', id: 'coordinator-1' })
+ * const data = openDataDirectory({ path: 'data/coordinator-1', kind: 'coordinator', id: 'coordinator-1' })
  * const member = await startCoordinator({ id: 'coordinator-1', members, clusterName: 'main', data, logger })
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<Coordinator> {
@@ -147,11 +146,11 @@ class MemberHost implements Coordinator {
   }
 
   #recover(): CoordinatorMember {
-    const { id, data, fsync = 'sync', logger } = this.#options
+    const { data, fsync = 'sync', logger } = this.#options
     const snapshot = this.#snapshots.load()
     const { storage, stored, wal } = openRaftWal(
       {
-        ...raftWalOf(id, data),
+        ...data.wal,
         fsync,
         syncTimes: this.syncTimes,
         onDurable: (write) => this.#member?.onDurable(write),

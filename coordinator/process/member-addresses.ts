@@ -48,8 +48,8 @@ export function memberRowOf(row: EnsembleRow, like: readonly MemberRow[]): Membe
 }
 
 /**
- * Gives each member an election port that differs from its peer port, as ZooKeeper's clients require. Older
- * releases stored the same port for both. Returns null if no member needs this correction.
+ * Gives each member an election port that differs from its peer port, as ZooKeeper's clients require.
+ * Returns null if no member needs this correction.
  */
 export function withElectionPorts(members: readonly MemberRow[]): readonly MemberRow[] | null {
   const corrected = members.map((member) => {

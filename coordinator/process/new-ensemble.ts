@@ -8,12 +8,12 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { openDataDirectory } from '../../runtime/storage/data-directory.ts'
 import { asLogIndex, asMemberId, asTerm, asWriteId } from '../raft/ids.ts'
 import { encodeMembership, type MemberRow } from '../raft/membership.ts'
 import { type CommandOp, encodeCommand } from '../znodes/command.ts'
 import { parentOf } from '../znodes/paths.ts'
 import { nodeAt } from '../znodes/tree.ts'
-import { openCoordinatorDirectory, raftWalOf } from './coordinator-directory.ts'
 import { memberNumberOf } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { SECRETS } from './secrets.ts'
@@ -50,14 +50,14 @@ export async function foundNewEnsemble(options: {
   const { id, dataPath, revise } = options
   if (!existsSync(join(dataPath, 'identity.json')))
     throw new Error(`${dataPath} is no data directory: name that of a coordinator that was not lost`)
-  const data = openCoordinatorDirectory({ path: dataPath, id })
+  const data = openDataDirectory({ path: dataPath, kind: 'coordinator', id })
   try {
     const snapshots = new SnapshotFiles(join(dataPath, 'snapshots'))
     const snapshot = snapshots.load()
     let failure: Error | null = null
     const { storage, stored, wal } = openRaftWal(
       {
-        ...raftWalOf(id, data),
+        ...data.wal,
         fsync: 'sync',
         onDurable: () => {},
         onFailure: (error) => {

@@ -67,9 +67,8 @@ export class Reconfigurer {
   }
 
   /**
-   * Older releases stored each member with an election port equal to its peer port. This method proposes
-   * corrected addresses. They go through the Raft log, so that all coordinators report the same addresses,
-   * whichever release they run.
+   * A `reconfig` may give a member an election port equal to its peer port. This method proposes corrected
+   * addresses. They go through the Raft log, so that all coordinators report the same addresses.
    */
   #correction(current: Membership): ReconfigStep | null {
     if (current === this.#proper) return null

@@ -218,7 +218,7 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
         .equals(header.subarray(HEADER_BYTES - SUM_BYTES))
     )
       throw new SnapshotCorruptError(file, 'has a damaged format number')
-    throw new FormatError(`snapshot ${file}`, version, `format ${FORMAT}`)
+    throw new FormatError(`snapshot ${file}`, version, FORMAT)
   }
   if (payload.length !== bytes.readDoubleBE(28)) throw new SnapshotCorruptError(file, 'has the wrong length')
   const sum = beginSum(bytes).update(payload).digest()

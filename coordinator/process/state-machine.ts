@@ -44,11 +44,8 @@ const HEADER = record('StateHeader', [
   ['ensembleId', 'ustring'],
   ['secret', 'buffer'],
 ])
-/**
- * The format numbers of a snapshot. Format 2 adds the list of coordinators, and the target list of a
- * membership change (`reconfig`) in progress.
- */
-const FORMATS = { first: 1, members: 2 } as const
+const FORMAT = 2
+/** The list of coordinators, and the target list of a membership change (`reconfig`) in progress. */
 const MEMBERS = record('Members', [
   ['index', 'long'],
   ['members', 'buffer'],
@@ -162,7 +159,7 @@ export class StateMachine {
   #head(): Uint8Array {
     const header = new JuteWriter()
     writeRecord(header, HEADER, {
-      format: FORMATS.members,
+      format: FORMAT,
       ensembleId: this.#ensemble?.id ?? '',
       secret: this.#ensemble?.secret ?? null,
     })
@@ -185,20 +182,19 @@ export class StateMachine {
     const headerBytes = new DataView(payload.buffer, payload.byteOffset, payload.byteLength).getUint32(0)
     const reader = new JuteReader(payload.subarray(4, 4 + headerBytes))
     const { format, ensembleId, secret } = readRecord(reader, HEADER)
-    if (format !== FORMATS.first && format !== FORMATS.members)
-      throw new JuteError(`unknown snapshot format: ${format}`)
-    const stored = format === FORMATS.members ? readRecord(reader, MEMBERS) : null
-    const members = decodeMembership(stored?.members ?? null)
+    if (format !== FORMAT) throw new JuteError(`unknown snapshot format: ${format}`)
+    const stored = readRecord(reader, MEMBERS)
+    const members = decodeMembership(stored.members)
     const tree = restoreTree(payload.subarray(4 + headerBytes))
     invariant(
       'StateMachineSafety',
       tree.zxid === meta.lastIndex,
       () => `snapshot of ${meta.lastIndex} holds the state at ${tree.zxid}`,
     )
-    tree.reconfig = stored?.reconfig || null
+    tree.reconfig = stored.reconfig || null
     this.#tree = tree
     this.#walk = null
-    this.#membership = members === null ? null : { index: asLogIndex(stored?.index ?? 0), members }
+    this.#membership = members === null ? null : { index: asLogIndex(stored.index), members }
     this.#ensemble = secret === null ? null : { id: ensembleId, secret: secret.slice() }
     this.#applied = meta
     this.#entriesSince = 0

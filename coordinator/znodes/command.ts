@@ -37,8 +37,7 @@ export interface Command {
   readonly order: number
   /**
    * Who the client was authenticated as when the request arrived. ACLs are checked against these identities.
-   * If `null`, ACLs are not checked: the command is not a client's request, or the entry has an old format
-   * without identities.
+   * If `null`, ACLs are not checked: the command is not a client's request.
    */
   readonly identities: Identities | null
   readonly op: CommandOp
@@ -98,7 +97,7 @@ const names = Object.keys(COMMAND_OPS) as CommandOp['type'][]
 const byCode = new Map(names.map((name) => [COMMAND_OPS[name].code, name]))
 
 /**
- * The format numbers of an encoded command. Format 1 does not store the client's authenticated identities.
+ * The format numbers of an encoded command. Format 1 is for commands without a client's identities.
  */
 const FORMATS = { anonymous: 1, identified: 2 } as const
 const HEADER = record('CommandHeader', [

@@ -14,8 +14,7 @@ import { FIXED_PATHS, isValidPath, parentOf, ROOT } from './paths.ts'
 import { attach, bareTree, indexNode, type Lifetime, newZnode, type Znode, type ZnodeTree } from './tree.ts'
 
 const MAGIC = 0x43544e5a // "CTNZ" in ASCII
-/** The format numbers of an encoded tree. Format 1 cannot store container znodes or TTL znodes. */
-const FORMATS = { first: 1, lifetimes: 2 } as const
+const FORMAT = 2
 
 const CONNECTION = record('Connection', [
   ['member', 'int'],
@@ -41,12 +40,8 @@ const NODE = record('Node', [
   ['aclVersion', 'int'],
   ['ephemeralOwner', 'id'],
   ['createCount', 'int'],
+  ['lifetime', 'long'], // 0 for an ordinary znode, -1 for a container, otherwise the TTL in milliseconds
 ])
-/**
- * A znode's stored lifetime: 0 for an ordinary znode, -1 for a container, otherwise the TTL in milliseconds.
- */
-const LIFETIME = record('Lifetime', [['lifetime', 'long']])
-const NODE_WITH_LIFETIME = record('Node', [...NODE.fields, ...LIFETIME.fields])
 const HEADER = record('SnapshotHeader', [
   ['magic', 'int'],
   ['format', 'int'],
@@ -73,7 +68,7 @@ export function snapshotTree(tree: ZnodeTree): Uint8Array {
 export function writeTreeHead(writer: JuteWriter, tree: ZnodeTree): void {
   writeRecord(writer, HEADER, {
     magic: MAGIC,
-    format: FORMATS.lifetimes,
+    format: FORMAT,
     zxid: tree.zxid,
     sessionCount: tree.sessions.size,
     nodeCount: tree.nodes.size,
@@ -88,7 +83,7 @@ export function writeTreeHead(writer: JuteWriter, tree: ZnodeTree): void {
 }
 
 export function writeTreeNode(writer: JuteWriter, path: string, node: Znode): void {
-  writeRecord(writer, NODE_WITH_LIFETIME, { path, ...node, lifetime: storedLifetime(node) })
+  writeRecord(writer, NODE, { path, ...node, lifetime: storedLifetime(node) })
 }
 
 /**
@@ -100,22 +95,14 @@ export function restoreTree(bytes: Uint8Array): ZnodeTree {
   const reader = new JuteReader(bytes)
   const header = readRecord(reader, HEADER)
   if (header.magic !== MAGIC) throw new JuteError('not a snapshot of a znode tree')
-  const { format } = header
-  if (format !== FORMATS.first && format !== FORMATS.lifetimes)
-    throw new JuteError(`unknown snapshot format: ${format}`)
+  if (header.format !== FORMAT) throw new JuteError(`unknown snapshot format: ${header.format}`)
   const tree = bareTree(header.zxid)
   for (let left = header.sessionCount; left > 0; left -= 1) {
     const { newestConnections, ...session } = readRecord(reader, SESSION)
     const newestConnection = new Map(newestConnections.map((c) => [c.member, c.connection]))
     tree.sessions.set(session.id, { ...session, newestConnection, ephemerals: new Set() })
   }
-  for (let left = header.nodeCount; left > 0; left -= 1) {
-    const stored =
-      format === FORMATS.first
-        ? { ...readRecord(reader, NODE), lifetime: 0 }
-        : readRecord(reader, NODE_WITH_LIFETIME)
-    restoreNode(tree, stored)
-  }
+  for (let left = header.nodeCount; left > 0; left -= 1) restoreNode(tree, readRecord(reader, NODE))
   if (reader.remaining > 0) throw new JuteError(`${reader.remaining} bytes after the snapshot`)
   for (const path of FIXED_PATHS) {
     if (!tree.nodes.has(path)) throw new JuteError(`snapshot without ${path}`)
@@ -134,21 +121,14 @@ function restoredLifetime(stored: number): { lifetime: Lifetime; ttlMs: number }
   return stored === CONTAINER ? { lifetime: 'container', ttlMs: 0 } : { lifetime: 'ttl', ttlMs: stored }
 }
 
-/**
- * Returns the data for a znode whose data is null in a snapshot. A built-in znode such as `/zookeeper` that
- * was never written gets empty data, because older releases stored null for it. Any other znode keeps null.
- */
-const emptyOf = ({ path, dataVersion }: { path: string; dataVersion: number }): Uint8Array | null =>
-  dataVersion === 0 && FIXED_PATHS.includes(path) ? new Uint8Array(0) : null
-
-function restoreNode(tree: ZnodeTree, stored: RecordOf<typeof NODE_WITH_LIFETIME>): void {
+function restoreNode(tree: ZnodeTree, stored: RecordOf<typeof NODE>): void {
   const { path, data, acl, lifetime, ...fields } = stored
   if (!isValidPath(path) || acl.length === 0) throw new JuteError(`bad node in snapshot: ${path}`)
   if (tree.nodes.has(path)) throw new JuteError(`node twice in snapshot: ${path}`)
   const node = newZnode({
     ...fields,
     ...restoredLifetime(lifetime),
-    data: data?.slice() ?? emptyOf(stored),
+    data: data?.slice() ?? null,
     acl: storedAcl(acl),
   })
   if (path === ROOT) {

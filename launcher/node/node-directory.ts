@@ -9,6 +9,7 @@ import { type Parsed, parseJsonOrThrow, port, positiveCount } from '../../protoc
 import { asError } from '../../runtime/as-error.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { writeFileAtomically } from '../../runtime/storage/atomic-file.ts'
+import { checkDirectoryFormat, DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
 import { type DirectoryLock, lockDirectory } from '../../runtime/storage/directory-lock.ts'
 import { closeToOthers } from '../../runtime/storage/private-files.ts'
 import { makeToken } from './token.ts'
@@ -42,7 +43,7 @@ export const coordinatorsSchema = v.pipe(
 /** The content of `node.json`. */
 export type NodeState = Parsed<typeof stateSchema>
 const stateSchema = v.object({
-  format: v.literal(1),
+  format: v.literal(DIRECTORY_FORMAT),
   /** The name of the cluster in its tokens. */
   cluster: v.string(),
   /** A random name of this directory, by which it finds its record in the roster again after a crash. */
@@ -78,7 +79,7 @@ export class NodeDirectory {
 
   /**
    * Reads the directory, and changes nothing. It need not exist.
-   * @throws if `node.json` is damaged.
+   * @throws if `node.json` is damaged, or the directory has another format.
    */
   constructor(path: string) {
     this.path = resolve(path)
@@ -150,9 +151,9 @@ export class NodeDirectory {
 
   #read(): void {
     if (!existsSync(this.#stateFile)) return
-    const refuse = (problem: string) =>
-      new Error(`${this.#stateFile} is damaged, or was written by a newer version: ${problem}`)
+    const refuse = (problem: string) => new Error(`${this.#stateFile} is damaged: ${problem}`)
     const text = this.#attempt(() => readFileSync(this.#stateFile, 'utf8'))
+    checkDirectoryFormat(this.path, text)
     this.#state = parseJsonOrThrow(stateSchema, text, refuse)
   }
 

@@ -8,6 +8,7 @@ import { addressText } from '../../protocol/address.ts'
 import { ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import type { NodeTls } from '../../runtime/security/tls.ts'
 import { treeAccess } from '../../runtime/security/tree-access.ts'
+import { DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
 import { freePorts } from '../free-ports.ts'
 import { askToJoin, NoAnswerError } from './ask-to-join.ts'
 import { dialBack, kindOfHost, whileListening } from './dial-back.ts'
@@ -137,7 +138,7 @@ async function newPorts({ ports: given }: Preparation): Promise<NodePorts> {
 }
 
 const newState = ({ host, ports, tls }: Listening) =>
-  ({ format: 1, id: randomUUID(), host, ports, usesTls: tls !== null, isNew: true }) as const
+  ({ format: DIRECTORY_FORMAT, id: randomUUID(), host, ports, usesTls: tls !== null, isNew: true }) as const
 
 async function found(directory: NodeDirectory, listening: Listening): Promise<void> {
   const { host, ports, tls } = listening

@@ -1,13 +1,12 @@
 /** Stores Raft's records in the data server's log. Each is an `encoded` record, numbered from 1. */
 
 import type { LogRecord } from '../../chain/events.ts'
-import { decodeRecord, encodeRecordPayload, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
+import { encodeRecordPayload, RECORD_TYPES } from '../../coordinator/process/raft-records.ts'
 import type { RecordLog } from '../../coordinator/process/raft-storage.ts'
 import { entryBytes, type LogEntry } from '../../coordinator/raft/entry.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import type { WalRecord } from '../../runtime/storage/wal/replay.ts'
 import { encodedRecord } from '../base-host.ts'
-import { decodeCommand } from './commands.ts'
 import { decodeEntryBlock, encodeEntryBlock } from './entry-block.ts'
 
 /**
@@ -19,19 +18,6 @@ const FORGET = 255
 const ENTRIES = 254
 const RECORD_BYTES = 256 * 1024
 const NO_BYTES = new Uint8Array(0)
-
-/** Whether the payload of a record has an entry with a program (a batch of Redis commands). */
-export const holdsProgram = (payload: Uint8Array): boolean =>
-  entriesIn(payload).some((entry) => {
-    const command = entry.command === null ? null : decodeCommand(entry.command)
-    return command?.type === 'write' && command.command.type === 'call'
-  })
-
-function entriesIn(payload: Uint8Array): readonly LogEntry[] {
-  if (payload[0] === ENTRIES) return decodeEntryBlock(payload.subarray(1))
-  const record = decodeRecord(payload[0] ?? 0, payload.subarray(1))
-  return record?.type === 'entry' ? [record.entry] : []
-}
 
 export class QuorumLog implements RecordLog {
   readonly #persist: (record: LogRecord) => void
@@ -142,7 +128,7 @@ export class QuorumLog implements RecordLog {
       if (type === FORGET) found = found.filter((one) => one.type === RECORD_TYPES['hard-state'])
       else if (type !== ENTRIES) found.push({ type, payload: record.payload.subarray(1), position })
       else
-        for (const entry of entriesIn(record.payload))
+        for (const entry of decodeEntryBlock(record.payload.subarray(1)))
           found.push({
             type: RECORD_TYPES.entry,
             payload: encodeRecordPayload({ type: 'entry', entry }),

@@ -4,36 +4,18 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import type { Incarnation } from '../../protocol/ids.ts'
 import { asIncarnation } from '../../protocol/ids.ts'
-import { ifValid, lenientObject, type Parsed, parseJsonOrThrow } from '../../protocol/json.ts'
+import { lenientObject, type Parsed, parseJsonOrThrow } from '../../protocol/json.ts'
 import type { Logger } from '../logger.ts'
 import { packageVersion } from '../package-version.ts'
 import { writeFileAside, writeFileAtomically } from './atomic-file.ts'
+import { checkDirectoryFormat, DIRECTORY_FORMAT } from './directory-format.ts'
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts'
 import { closeToOthers } from './private-files.ts'
-
-/**
- * The format of the whole directory. Raise it with every change of what the files hold, or of what a log
- * entry does when it is applied: an older version then refuses the directory. Each kind of process has its
- * own number. So an earlier build can still start the coordinators after servers have refused an upgrade.
- */
-const FORMATS = { coordinator: 2, server: 3 } as const
-/**
- * The directory format of release 0.2.0. Release 0.1.0 wrote the same number, but its `identity.json` has no
- * `version` field, so the two can be told apart.
- */
-const FORMAT_OLD = 1
-
-/** The fields of `identity.json` that every format has, past and future. */
-const formatSchema = v.object({
-  format: v.optional(v.unknown()),
-  kind: v.optional(v.unknown()),
-  version: v.optional(v.unknown()),
-})
 
 /** The content of `identity.json`. */
 type Identity = Parsed<typeof identitySchema>
 const identitySchema = lenientObject({
-  format: v.number(),
+  format: v.literal(DIRECTORY_FORMAT),
   kind: v.picklist(['server', 'coordinator']),
   id: v.string(),
   /** The cluster that the data belongs to; null until the process has joined one. */
@@ -47,8 +29,8 @@ const identitySchema = lenientObject({
    * a process apart.
    */
   incarnation: v.pipe(v.number(), v.safeInteger('a whole number')),
-  /** The release that last used the directory. Absent for 0.1.0 or older. */
-  version: ifValid(v.string()),
+  /** The release that last used the directory. */
+  version: v.string(),
 })
 
 /** A data directory whose identity has been checked, and which this process has locked. */
@@ -56,11 +38,8 @@ export interface DataDirectory {
   readonly path: string
   readonly dataId: string
   readonly clusterId: string | null
-  /**
-   * Whether the directory is still in an older release's format, so that the older release could still open
-   * it.
-   */
-  readonly isOutdated: boolean
+  /** The folder of the write-ahead log, and the owner's name that is stored in that log. */
+  readonly wal: { readonly directory: string; readonly owner: string }
   /**
    * Binds the data to this cluster durably, if it is not bound yet.
    * @throws {Error} if the data belongs to another cluster, because the data of two clusters must never mix.
@@ -76,8 +55,7 @@ export interface DataDirectory {
   /** Does what `nextIncarnation` does, but does not block the event loop. Calls must not overlap. */
   nextIncarnationAside(): Promise<Incarnation>
   /**
-   * Runs a function that opens the data, and then records durably that this release used it last. The
-   * directory is marked with the current format first, because the function may write.
+   * Runs a function that opens the data, and then records durably that this release used it last.
    *
    * @throws any error of `read`. If another release used the data last, the message names that release.
    */
@@ -92,8 +70,6 @@ export interface DataDirectory {
  *
  * @param options.id - for example `n1`; another server's directory is refused.
  * @param options.logger - gets a warning if other accounts' permissions cannot be removed.
- * @param options.isTooOld - inspects a directory of an older format without changing it, and tells whether
- * this version would misread it.
  * @throws {Error} if the directory is in use, belongs to another server or kind of process, or is corrupt,
  * too old or too new. Its files are then unchanged.
  *
@@ -106,17 +82,17 @@ export function openDataDirectory(options: {
   kind: Identity['kind']
   id: string
   logger?: Logger
-  isTooOld?: (dataId: string) => boolean
 }): DataDirectory {
-  const { path, kind, id, logger, isTooOld } = options
+  const { path, kind, id, logger } = options
+  const file = join(path, 'identity.json')
+  if (fs.existsSync(file)) checkDirectoryFormat(path, readText(file))
   const lock = takeDirectory(path)
   try {
-    const file = join(path, 'identity.json')
     let identity = readIdentity(file)
     if (identity === null) {
       refuseForeignFiles(path)
       const [dataId, version] = [randomUUID(), packageVersion()]
-      identity = { format: FORMATS[kind], kind, id, clusterId: null, dataId, incarnation: 0, version }
+      identity = { format: DIRECTORY_FORMAT, kind, id, clusterId: null, dataId, incarnation: 0, version }
       writeIdentity(file, identity)
     }
     if (identity.kind !== kind || identity.id !== id) {
@@ -125,8 +101,6 @@ export function openDataDirectory(options: {
           'Start it with that identity, or use another directory.',
       )
     }
-    if (identity.format === FORMAT_OLD && (identity.version === undefined || isTooOld?.(identity.dataId)))
-      throw tooOld(path, identity)
     const exposure = closeToOthers(path)
     if (exposure !== null) logger?.warn(exposure)
     return new LockedDataDirectory({ path, file, identity, release: () => lock.release() })
@@ -134,18 +108,6 @@ export function openDataDirectory(options: {
     lock.release()
     throw error
   }
-}
-
-/** Tells an operator how to get the data out of directories that this version refuses. */
-export const BY_BACKUP =
-  'Start the cluster with the version that used it last, and run its `catenary backup`. Then start this version on empty directories, and ' +
-  'run `catenary restore`, once with --tree. "Upgrading" in docs/OPERATIONS.md has the steps.'
-
-function tooOld(path: string, { version }: Identity): Error {
-  const writer = version === undefined ? 'version 0.1.0' : `version 0.1.0 or an early build of ${version}`
-  return new Error(
-    `data directory ${path} was written by ${writer}, and this version would misread it. Nothing was changed. ${BY_BACKUP}`,
-  )
 }
 
 function takeDirectory(path: string): DirectoryLock {
@@ -180,8 +142,9 @@ class LockedDataDirectory implements DataDirectory {
     return this.#identity.clusterId
   }
 
-  get isOutdated(): boolean {
-    return this.#identity.format !== FORMATS[this.#identity.kind]
+  get wal(): DataDirectory['wal'] {
+    const { kind, id, dataId } = this.#identity
+    return { directory: join(this.path, 'wal'), owner: `${kind} ${id} ${dataId}` }
   }
 
   adoptCluster(clusterId: string): void {
@@ -221,7 +184,6 @@ class LockedDataDirectory implements DataDirectory {
   read<Result>(read: () => Result): Result {
     const { version } = this.#identity
     const own = packageVersion()
-    if (this.isOutdated) this.#update({ ...this.#identity, format: FORMATS[this.#identity.kind] })
     try {
       const result = read()
       if (version !== own) this.#update({ ...this.#identity, version: own })
@@ -255,12 +217,6 @@ function readIdentity(file: string): Identity | null {
   const refuse = (problem: string) =>
     new Error(
       `${file} is damaged: ${problem}. If this server's data may be lost, move the directory away and start with an empty one.`,
-    )
-  const { format, kind, version } = parseJsonOrThrow(formatSchema, json, refuse)
-  const newest = kind === 'coordinator' ? FORMATS.coordinator : FORMATS.server
-  if (typeof format !== 'number' || format < FORMAT_OLD || format > newest)
-    throw new Error(
-      `${file} has format ${String(format)}, and this program, version ${packageVersion()}, reads formats ${FORMAT_OLD} to ${newest}. Version ${String(version)} has written it: start that one; the data is not damaged`,
     )
   return parseJsonOrThrow(identitySchema, json, refuse)
 }

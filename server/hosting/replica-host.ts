@@ -31,11 +31,6 @@ import type { DeferredStore } from '../storage/deferred-store.ts'
 
 export interface ReplicationProtocol extends ProtocolTraits {
   readonly makeHost: MakeHost
-  /**
-   * Whether the payload of an `encoded` log record holds a program (a batch of Redis commands) that each
-   * replica runs by itself. Only protocols that write such records have this.
-   */
-  readonly holdsProgram?: (payload: Uint8Array) => boolean
 }
 
 /**

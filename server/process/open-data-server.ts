@@ -26,7 +26,6 @@ import type { DataServerPorts, StoredRecord, WalEvents } from '../ports.ts'
 import { recordWriter, storedRecords } from '../storage/chain-records.ts'
 import { isStoreWriting } from '../storage/lmdb/writer-thread.ts'
 import { openLmdbStore } from '../storage/lmdb-store.ts'
-import { serverWalOf } from '../upgrade/old-directory.ts'
 
 interface OpenDataServerOptions extends DataServerOptions {
   readonly data: DataDirectory
@@ -127,9 +126,9 @@ function nodePorts(options: OpenDataServerOptions, sent: Sent): DataServerPorts 
   }
 }
 
-function openServerWal({ id, data, fsync, logger, syncTimes }: OpenDataServerOptions, events: WalEvents) {
+function openServerWal({ data, fsync, logger, syncTimes }: OpenDataServerOptions, events: WalEvents) {
   const { wal, replay } = openWal({
-    ...serverWalOf(id, data),
+    ...data.wal,
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
     ...events,

@@ -3,12 +3,13 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { afterAll, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { connect } from '../../client/index.ts'
 import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
 import { PATHS } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
+import { DIRECTORY_FORMAT } from '../../runtime/storage/directory-format.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry, checkLogs, until, withCluster } from '../support/cluster.ts'
 
@@ -23,15 +24,10 @@ interface Contents {
 
 const FOLDER = join(import.meta.dirname, '..', 'releases')
 const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
-/**
- * Releases whose data this version refuses to open. The second is a build that is labelled 0.2.0 but still
- * uses the session ids of 0.1.0.
- */
-const REFUSED = ['0.1.0', '0.2.0-e50e010d']
-/** Builds whose data only the servers refuse: for lists and sorted sets, or for commands in a Raft log. */
-const REFUSED_BY_SERVERS = ['0.2.0-8099c27b', '0.2.0-8099c27b-raft']
+/** The recordings whose directories have the current format. */
+const CURRENT = [`format-${DIRECTORY_FORMAT}`]
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-const WAY_OUT = /would misread it\. Nothing was changed\..*catenary backup.*catenary restore/s
+const WAY_OUT = /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
 
 const scratch = mkdtempSync(join(tmpdir(), 'catenary-releases-'))
 afterAll(() => rmSync(scratch, { recursive: true }))
@@ -58,7 +54,7 @@ async function withDirectories(
 
 const filesIn = (directory: string) =>
   readdirSync(directory, { recursive: true, withFileTypes: true })
-    .filter((file) => file.isFile() && file.name !== 'lock')
+    .filter((file) => file.isFile())
     .map((file) => join(file.parentPath, file.name))
     .map((path) => [path, readFileSync(path, 'base64')])
 
@@ -93,64 +89,34 @@ async function contentsOf(cluster: LocalCluster): Promise<Contents> {
 
 test('the newest release is recorded', () => expect(RELEASES).toContain(packageVersion()))
 
-describe('a directory is read correctly', () => {
-  test.each(RELEASES.filter((release) => ![...REFUSED, ...REFUSED_BY_SERVERS].includes(release)))(
-    '%s',
-    (release) =>
-      withDirectories(release, async (cluster, contents) => {
-        for (const process of cluster.processes) process.start()
-        await cluster.untilWhole()
-        expect(await contentsOf(cluster)).toEqual(contents)
-        checkLogs(cluster)
-      }),
-  )
-})
+// This fails if the files have changed, and the number of their format has not.
+test.each(CURRENT)('the directories of %s are read correctly', (release) =>
+  withDirectories(release, async (cluster, contents) => {
+    for (const process of cluster.processes) process.start()
+    await cluster.untilWhole()
+    expect(await contentsOf(cluster)).toEqual(contents)
+    checkLogs(cluster)
+  }),
+)
 
-describe('or it is refused and left untouched', () => {
-  test.each(REFUSED)('%s', (release) =>
+test.each(RELEASES.filter((release) => !CURRENT.includes(release)))(
+  'the directories of %s are refused and left untouched',
+  (release) =>
     withDirectories(release, async (cluster) => {
-      const [data, server] = [cluster.dataDirectory('coordinator-1'), cluster.process('n1')]
-      const before = [filesIn(data), filesIn(cluster.dataDirectory('n1'))]
+      const files = () => cluster.processes.map(({ name }) => filesIn(cluster.dataDirectory(name)))
+      const before = files()
       for (const process of cluster.processes) process.start()
-      await until('the coordinator has ended', () => !cluster.process('coordinator-1').isRunning, 30_000)
-      expect(cluster.process('coordinator-1').output).toMatch(WAY_OUT)
-      const recovery = await catenary([
-        'coordinator',
-        'recover',
-        '--force-new-cluster',
-        '--id',
-        'coordinator-1',
-        '--data',
-        data,
-      ])
+      for (const process of cluster.processes) {
+        await until(`${process.name} has ended`, () => !process.isRunning)
+        expect(await process.exited).toBe(1)
+        expect(process.output).toMatch(WAY_OUT)
+      }
+      const own = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
+      const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
       expect(recovery.stderr).toMatch(WAY_OUT)
-      // The server must leave its directory unchanged, because the operator still needs the old release to
-      // take a backup from it.
-      await until(
-        'the server has ended or waits',
-        () => !server.isRunning || server.output.includes('waiting for'),
-      )
-      await server.stop()
-      expect([filesIn(data), filesIn(cluster.dataDirectory('n1'))]).toEqual(before)
+      expect(files()).toEqual(before)
     }),
-  )
-
-  test.each(REFUSED_BY_SERVERS)('%s, and the earlier build can still open the coordinators', (release) =>
-    withDirectories(release, async (cluster) => {
-      const identity = join(cluster.dataDirectory('coordinator-1'), 'identity.json')
-      const state = () => [
-        filesIn(cluster.dataDirectory('n1')),
-        JSON.parse(readFileSync(identity, 'utf8')).format,
-      ]
-      const before = state()
-      for (const process of cluster.processes) process.start()
-      await until('the server has ended', () => !cluster.process('n1').isRunning, 30_000)
-      expect(cluster.process('n1').output).toMatch(WAY_OUT)
-      await until('the coordinator is up', () => cluster.process('coordinator-1').output.includes('leader'))
-      expect(state()).toEqual(before)
-    }),
-  )
-})
+)
 
 test('the backup of every release is restored', () =>
   withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, connect, coordinator }) => {

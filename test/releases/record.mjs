@@ -1,13 +1,12 @@
-// Records the data directories and a backup of a release, for test/cluster/releases.full.test.ts. It runs that
-// release's own code. Usage: node test/releases/record.mjs <built checkout> <name> [protocol] [types]
-// `types` are the collections besides hashes that are written. Default: set,zset,list.
+// Records the data directories and a backup of a release, for test/cluster/releases.full.test.ts. It runs
+// that release's own code. Usage: node test/releases/record.mjs <built checkout> <name>
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
-const [checkout, name, protocol = 'craq', types = 'set,zset,list'] = process.argv.slice(2)
+const [checkout, name] = process.argv.slice(2)
 if (name === undefined) throw new Error('name a built checkout and its release')
 const built = (path) => resolve(checkout, 'dist', path)
 const { startLocalCluster } = await import(built('launcher/local-cluster.js'))
@@ -18,7 +17,7 @@ const YEAR_2200 = Date.UTC(2200, 0)
 const directory = mkdtempSync(join(tmpdir(), 'catenary-release-'))
 const entry = built('cli/main.js')
 const shape = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-const cluster = await startLocalCluster({ directory, entry, protocol, ...shape })
+const cluster = await startLocalCluster({ directory, entry, ...shape })
 const catenary = (...words) =>
   execFileSync(process.execPath, [entry, ...words, '--coordinator', cluster.coordinatorAddresses[0]])
 
@@ -55,11 +54,11 @@ async function write(round) {
   for (const end of ['a', 'b']) await put(`{long}${'k'.repeat(3000)}${round}${end}`, end, YEAR_2200)
   await client.delete(`first/${round.length}`)
   delete contents.strings[`first/${round.length}`]
-  for (const key of client.hash === undefined ? [] : [`${round}/hash`, `${'h'.repeat(2500)}${round}`]) {
+  for (const key of [`${round}/hash`, `${'h'.repeat(2500)}${round}`]) {
     contents.hashes[key] = { name: 'Ada', born: '1815' }
     await client.hash(key).set(contents.hashes[key])
   }
-  for (const type of types.split(',').filter((name) => name !== '')) {
+  for (const type of Object.keys(ADDITIONS)) {
     await writeCollection(client, `${round}/${type}`, type, 200)
     await writeCollection(client, `\0${round}/${type}`, type, 3, YEAR_2200)
     await writeCollection(client, `${type.repeat(700)}${round}`, type, 2, YEAR_2200)

@@ -20,13 +20,7 @@ const MAGIC = Buffer.from('CATENWAL', 'latin1')
  * The format of a segment. Raise it whenever an older release would misread a new record, even if only the
  * payload has changed.
  */
-export const FORMAT_VERSION = 4
-/**
- * An old log format that is still read, but no longer written. Its records lack the `vouches` bit, which in
- * the current format says that all earlier records were durable. Old records are read as if that bit were
- * set.
- */
-export const FORMAT_VERSION_OLD = 2
+const FORMAT_VERSION = 4
 const FIXED_HEADER_BYTES = 26
 const OWNER_BYTES_MAX = 512
 
@@ -38,14 +32,13 @@ const VOUCHES = 0x8000_0000
 const LENGTH = 0x7fff_ffff
 
 interface SegmentHeader {
-  readonly format: number
   readonly owner: string
   readonly salt: number
   /** Position of the segment's first record. */
   readonly firstPosition: number
 }
 
-export function encodeSegmentHeader(header: Omit<SegmentHeader, 'format'>): Buffer {
+export function encodeSegmentHeader(header: SegmentHeader): Buffer {
   const owner = Buffer.from(header.owner, 'utf8')
   if (owner.length > OWNER_BYTES_MAX)
     throw new RangeError(`the owner of a log has at most ${OWNER_BYTES_MAX} bytes`)
@@ -76,17 +69,10 @@ export function decodeSegmentHeader(
   const end = FIXED_HEADER_BYTES + bytes.readUInt16LE(24)
   if (bytes.length < end + 4) throw new WalCorruptError(file, 0, 'the header is incomplete')
   const sound = crc32(bytes.subarray(0, end)) === bytes.readUInt32LE(end)
-  const isKnown = version >= FORMAT_VERSION_OLD && version <= FORMAT_VERSION
-  if (!isKnown && (sound || version < 1000)) {
-    throw new FormatError(
-      `log segment ${file}`,
-      version,
-      `formats ${FORMAT_VERSION_OLD} to ${FORMAT_VERSION}`,
-    )
-  }
+  if (version !== FORMAT_VERSION && (sound || version < 1000))
+    throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
   if (!sound) throw new WalCorruptError(file, 0, 'the checksum of the header does not match')
   const header = {
-    format: version,
     owner: bytes.toString('utf8', FIXED_HEADER_BYTES, end),
     salt: bytes.readUInt32LE(12),
     firstPosition: bytes.readDoubleLE(16),

@@ -1,13 +1,6 @@
 import fs from 'node:fs'
 import { WalCorruptError } from './errors.ts'
-import {
-  decodeSegmentHeader,
-  FORMAT_VERSION_OLD,
-  nextValidRecord,
-  RECORD_HEADER_BYTES,
-  recordEnd,
-  vouches,
-} from './format.ts'
+import { decodeSegmentHeader, nextValidRecord, RECORD_HEADER_BYTES, recordEnd, vouches } from './format.ts'
 import { listSegments, type Segment } from './segments.ts'
 
 /** A record that was read from the log. The payload is a copy, which the caller may keep. */
@@ -76,8 +69,8 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
         `it begins at record ${header.firstPosition}, but record ${position + 1} is next`,
       )
     }
-    const { format, firstPosition, salt } = header
-    segments.push({ format, number, file, firstPosition, salt })
+    const { firstPosition, salt } = header
+    segments.push({ number, file, firstPosition, salt })
     let offset = headerBytes
     for (;;) {
       const end = recordEnd(bytes, offset, salt)
@@ -90,7 +83,7 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
     if (offset < bytes.length) {
       if (index < files.length - 1)
         throw new WalCorruptError(file, offset, 'a record is invalid, and another segment follows')
-      tornTail = checkEnd(bytes, { file, offset }, header)
+      tornTail = checkEnd(bytes, { file, offset }, salt)
     }
     lastBytes = offset
   }
@@ -104,13 +97,13 @@ export function* replaySegments(directory: string, owner: string): Generator<Wal
 function checkEnd(
   bytes: Buffer,
   { file, offset }: { readonly file: string; readonly offset: number },
-  { format, salt }: { readonly format: number; readonly salt: number },
+  salt: number,
 ): TornTail | null {
   const to = writtenEnd(bytes)
   if (to <= offset) return null
   const next = nextValidRecord(bytes, { from: offset + 1, to }, salt)
   if (next !== -1) {
-    let isDamage = format === FORMAT_VERSION_OLD || !hasUnwrittenSector(bytes, offset, next)
+    let isDamage = !hasUnwrittenSector(bytes, offset, next)
     let end = next
     for (let at = next; at !== -1 && !isDamage; at = nextValidRecord(bytes, { from: end, to }, salt)) {
       isDamage = vouches(bytes, at)

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { WalCorruptError } from './errors.ts'
-import { encodeSegmentHeader, FORMAT_VERSION } from './format.ts'
+import { encodeSegmentHeader } from './format.ts'
 
 /**
  * The log file is extended with zeros before records are written there, which makes syncs faster. When fewer
@@ -19,7 +19,6 @@ const write = promisify(
 
 /** One file of the log that holds records. */
 export interface Segment {
-  readonly format: number
   readonly number: number
   readonly file: string
   readonly firstPosition: number
@@ -118,7 +117,7 @@ function beginSegment(directory: string, { number, owner, firstPosition, salt }:
     throw error
   }
   const bytes = header.length
-  return { format: FORMAT_VERSION, number, file, firstPosition, salt, fd, bytes, reservedBytes: bytes }
+  return { number, file, firstPosition, salt, fd, bytes, reservedBytes: bytes }
 }
 
 /**

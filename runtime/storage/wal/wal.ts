@@ -4,7 +4,7 @@
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import { WalFailedError } from './errors.ts'
-import { encodeRecord, FORMAT_VERSION, makeVouch, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES } from './format.ts'
+import { encodeRecord, makeVouch, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES } from './format.ts'
 import { type LogEnd, replaySegments, type TornTail, type WalRecord } from './replay.ts'
 import {
   createSegment,
@@ -197,9 +197,6 @@ export class Wal {
         : reopenSegment(last, end.lastBytes)
     syncDirectory(this.#directory)
     this.#appended = this.#wanted = this.#written = this.#synced = this.#durable = end.lastPosition
-    const opened = this.#segment
-    if (opened.format !== FORMAT_VERSION)
-      this.#replace(opened, createSegment(this.#directory, this.#headerAfter(opened)))
     this.#setTimer()
   }
 

@@ -1,25 +1,23 @@
 import fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
-import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { open } from 'lmdb'
 import * as v from 'valibot'
 import type { SessionRecord } from '../../../chain/store/clean-store.ts'
-import { asKey, asMillis, type Key } from '../../../protocol/ids.ts'
+import { asMillis, type Key } from '../../../protocol/ids.ts'
 import { epoch, parseJsonOrThrow, type Schema, seq } from '../../../protocol/json.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import { checkRoom } from '../../../runtime/storage/disk-space.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 import type { CompactableFile, CompactionStep, FileSize } from '../durable-store.ts'
 import { compactFile, deleteUnfinishedCopy, releaseSpace } from './compaction.ts'
-import { DATA_FILE, fileBytesIn, fileOptions, LOCK_FILE, PAGE_BYTES } from './file-options.ts'
-import { convertFormat2, itemsOfFormat2 } from './format-2.ts'
+import { fileBytesIn, fileOptions, LOCK_FILE, PAGE_BYTES } from './file-options.ts'
 import { type BinaryDatabase, openBinary, type Row } from './ordered-table.ts'
 import type { OverlaidItem, OverlayMeta, SealedOverlay } from './overlay.ts'
 import { orderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { DATABASES, PreparedWrites } from './prepared-writes.ts'
 import { decodeSession, encodeSession } from './session-codec.ts'
-import { itemIn, StoredExpiries, StoredItems } from './stored-items.ts'
+import { StoredExpiries, StoredItems } from './stored-items.ts'
 import { runInWriter } from './writer-thread.ts'
 
 const FORMAT = 3
@@ -35,8 +33,7 @@ function openFile(path: string) {
   const root = open({ ...fileOptions(path), keyEncoder: PHYSICAL_KEY_ENCODER })
   try {
     const state = openBinary(root, 'state')
-    const meta = metaIn(state, path)
-    if (meta?.format === 2) convertFormat2(root, (writes) => putMeta({ ...meta, format: FORMAT }, writes))
+    metaIn(state, path) // refuses another format before the other databases are opened
     const sessions = openBinary(root, 'sessions')
     const all = DATABASES.map((name) => openBinary(root, name))
     return {
@@ -93,45 +90,12 @@ function metaIn(state: BinaryDatabase, path: string): StoredMeta | null {
   const json = Buffer.from(bytes).toString()
   const refuse = (problem: string) => new Error(`the state of the store in ${path} is corrupt: ${problem}`)
   const { format } = parseJsonOrThrow(formatSchema, json, refuse)
-  if (format !== 2 && format !== FORMAT)
-    throw new FormatError(`the store in ${path}`, format, `formats 2 and ${FORMAT}`)
+  if (format !== FORMAT) throw new FormatError(`the store in ${path}`, format, FORMAT)
   return parseJsonOrThrow(metaSchema, json, refuse)
 }
 
 const putMeta = (meta: StoredMeta, writes: PreparedWrites): void =>
   writes.put('state', META_KEY, Buffer.from(JSON.stringify(meta)))
-
-/**
- * Whether the store in `path` has an item for which `test` is true. This changes none of its files, and
- * converts nothing.
- *
- * @throws {FormatError} the file has a format that this version cannot read.
- */
-export async function someItemIn(
-  path: string,
-  test: (item: { key: Key; value: Uint8Array }) => boolean,
-): Promise<boolean> {
-  if (fileBytesIn(path) === 0) return false
-  // Even a reader writes to LMDB's lock file. So open the data through a link, beside another lock file.
-  const aside = fs.mkdtempSync(join(path, 'reading-'))
-  try {
-    fs.symlinkSync(join('..', DATA_FILE), join(aside, DATA_FILE))
-    const root = open({ ...fileOptions(aside), keyEncoder: PHYSICAL_KEY_ENCODER, readOnly: true })
-    try {
-      // The file's first write may have been interrupted before it had created the sub-databases.
-      const state: BinaryDatabase | undefined = openBinary(root, 'state')
-      const meta = state === undefined ? null : metaIn(state, path)
-      if (meta === null) return false
-      const rows = meta.format === 2 ? itemsOfFormat2(root) : new StoredItems(root).from(asKey(''))
-      for (const row of rows) if (test(itemIn(row, false))) return true
-      return false
-    } finally {
-      await root.close()
-    }
-  } finally {
-    fs.rmSync(aside, { recursive: true })
-  }
-}
 
 /** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
 export class StoreFile implements CompactableFile {

@@ -8,7 +8,7 @@ import { ORDERED_NUMBER_BYTES, orderedNumber, readOrderedNumber } from './physic
 import type { PreparedWrites } from './prepared-writes.ts'
 
 /** The size of the version and the expiry time, which precede the value in a row. */
-export const STAMP_BYTES = 16
+const STAMP_BYTES = 16
 
 /**
  * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's

@@ -118,7 +118,7 @@ function awaitJob(): void {
  * @param databases - those of `DATABASES`, opened with binary keys.
  * @param changes - if given, it gets every row that is put or removed.
  */
-export function writeChunks(
+function writeChunks(
   databases: readonly RawDatabase[],
   chunks: readonly Uint8Array<ArrayBuffer>[],
   changes?: RowChange[],

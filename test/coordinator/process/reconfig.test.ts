@@ -118,7 +118,7 @@ describe('reconfig', () => {
 
   // Apache ZooKeeper's parser refuses a configuration row that has only one port. So does the client library
   // Curator, which uses that parser.
-  test('rows with one port for peers and elections, as former versions wrote them, are corrected', async () => {
+  test('rows with one port for peers and elections are corrected', async () => {
     const ensemble = await three(3)
     const client = clientOf(ensemble)
     await founded(client)

@@ -3,8 +3,7 @@ import { overduePaths, UNUSED_CONTAINER_MS } from '../../../coordinator/znodes/r
 import { restoreTree, snapshotTree } from '../../../coordinator/znodes/snapshot.ts'
 import { nodeAt } from '../../../coordinator/znodes/tree.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import { JuteWriter } from '../../../protocol/zookeeper/jute.ts'
-import { create, multi, OPEN, openTree, remove, setData, TreeDriver, utf8 } from './tree-driver.ts'
+import { create, multi, OPEN, openTree, remove, setData, type TreeDriver, utf8 } from './tree-driver.ts'
 
 const container = (path: string) =>
   ({ type: 'createContainer', path, data: null, acl: OPEN, flags: 4 }) as const
@@ -139,30 +138,5 @@ describe('snapshots', () => {
     expect(restored).toEqual(driver.tree)
     expect([...restored.mortal]).toEqual(['/c', '/t'])
     expect([...restored.governed]).toEqual(['/app'])
-  })
-
-  test('the former format is read: no znode has an end of its own', () => {
-    const { tree } = new TreeDriver()
-    const writer = new JuteWriter()
-    const header = [0x43544e5a, 1]
-    for (const int of header) writer.int(int)
-    writer.long(9)
-    writer.int(0)
-    writer.int(tree.nodes.size)
-    for (const [path, node] of tree.nodes) {
-      writer.ustring(path)
-      writer.buffer(null)
-      writer.int(node.acl.length)
-      for (const { perms, id } of node.acl) {
-        writer.int(perms)
-        writer.ustring(id.scheme)
-        writer.ustring(id.id)
-      }
-      for (let i = 0; i < 5; i += 1) writer.long(0)
-      for (let i = 0; i < 2; i += 1) writer.int(0)
-      writer.id(0n)
-      writer.int(0)
-    }
-    expect(restoreTree(writer.take())).toEqual({ ...tree, zxid: 9 })
   })
 })

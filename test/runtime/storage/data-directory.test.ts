@@ -4,8 +4,10 @@ import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { NodeDirectory } from '../../../launcher/node/node-directory.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { openDataDirectory } from '../../../runtime/storage/data-directory.ts'
+import { DIRECTORY_FORMAT } from '../../../runtime/storage/directory-format.ts'
 import { FormatError } from '../../../runtime/storage/format-error.ts'
 
 let path: string
@@ -49,7 +51,7 @@ describe('identity', () => {
     fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), version: '9.8.7' }))
     const later = n1()
     const refuse = () => {
-      throw new FormatError('log segment 00000001.wal', 99, 'formats 2 to 4')
+      throw new FormatError('log segment 00000001.wal', 99, 4)
     }
     expect(() => later.read(refuse)).toThrow(
       new RegExp(`start that one.*last used by version 9.8.7; this is version ${version}`),
@@ -93,8 +95,33 @@ describe('identity', () => {
     fs.writeFileSync(join(path, 'identity.json'), '{"format": 1, "ki')
     expect(() => n1()).toThrow('is damaged')
     fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...sound, format: 99 }))
-    expect(() => n1()).toThrow('format 99')
+    expect(() => n1()).toThrow(/format 99 .* Start the newer version/)
   })
+
+  const openers = {
+    server: ['identity.json', n1],
+    coordinator: ['identity.json', () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })],
+    node: ['node.json', () => new NodeDirectory(path)],
+  } as const
+
+  test.each(['server', 'coordinator', 'node'] as const)(
+    'a %s refuses every older format by its number, and does not even replace a stale lock',
+    (kind) => {
+      const [name, open] = openers[kind]
+      fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: 999_999_999, started: 'another-boot:1' }))
+      fs.chmodSync(path, 0o755)
+      const state = () => [
+        fs.statSync(path).mode,
+        fs.readdirSync(path).map((file) => [file, fs.readFileSync(join(path, file), 'utf8')]),
+      ]
+      for (let format = 1; format < DIRECTORY_FORMAT; format++) {
+        fs.writeFileSync(join(path, name), JSON.stringify({ format }))
+        const before = state()
+        expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup.*catenary restore`))
+        expect(state()).toEqual(before)
+      }
+    },
+  )
 })
 
 describe('lock', () => {

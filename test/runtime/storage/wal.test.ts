@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
-import { crc32 } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WalCorruptError, WalFailedError, WalForeignError } from '../../../runtime/storage/wal/errors.ts'
 import { openWal, type Wal, type WalOptions } from '../../../runtime/storage/wal/wal.ts'
@@ -472,9 +471,9 @@ describe('corruption', () => {
     expect(() => start({ owner: 'n2/c0' })).toThrow(WalForeignError)
     expect(() => start({ owner: 'n2/c0' })).toThrow('belongs to "n1/c0", not to "n2/c0"')
     const whole = fs.readFileSync(segment(1))
-    whole.writeUInt32LE(1, 8)
+    whole.writeUInt32LE(3, 8)
     fs.writeFileSync(segment(1), whole)
-    expect(() => start()).toThrow('format 1')
+    expect(() => start()).toThrow('has format 3')
     fs.writeFileSync(segment(1), Buffer.alloc(1000, 'x'))
     expect(() => start()).toThrow('not a log segment')
   })
@@ -506,45 +505,6 @@ describe('segments', () => {
     const again = start({ segmentBytesMax: 100 })
     expect(again.records.map((r) => [r.position, r.payload[0]])).toEqual([[6, 6]])
     expect(again.wal.append(1, bytes('seven'))).toBe(7)
-  })
-
-  test('of format 2 are read, and what follows goes to a new one', async () => {
-    await written('first', 'second')
-    const old = fs.readFileSync(segment(1))
-    const headerEnd = 26 + 'n1/c0'.length
-    old.writeUInt32LE(2, 8)
-    old.writeUInt32LE(crc32(old.subarray(0, headerEnd)), headerEnd)
-    for (const guard of [0, 4]) {
-      const top = headerEnd + 4 + guard + 3
-      old[top] = (old[top] ?? 0) ^ 0x80 // clear the flag that format 2 does not have
-    }
-    fs.writeFileSync(segment(1), old)
-    const { wal, records } = start()
-    expect(records.map((r) => text(r.payload))).toEqual(['first', 'second'])
-    wal.append(1, bytes('third'))
-    await wal.close()
-    expect([segmentFiles(), fs.readFileSync(segment(1))]).toEqual([['00000001.wal', '00000002.wal'], old])
-    expect(start().records.map((r) => text(r.payload))).toEqual(['first', 'second', 'third'])
-
-    const damaged = Buffer.from(old)
-    damaged[headerEnd + 4 + 14] = 0
-    fs.rmSync(segment(2))
-    fs.writeFileSync(segment(1), Buffer.concat([damaged, Buffer.alloc(5000)]))
-    expect(() => start()).toThrow(WalCorruptError)
-  })
-
-  test('of format 3, whose sessions have no owners, are read', async () => {
-    await written('first')
-    const old = fs.readFileSync(segment(1))
-    const headerEnd = 26 + 'n1/c0'.length
-    old.writeUInt32LE(3, 8)
-    old.writeUInt32LE(crc32(old.subarray(0, headerEnd)), headerEnd)
-    fs.writeFileSync(segment(1), old)
-    const { wal, records } = start()
-    expect(records.map((r) => text(r.payload))).toEqual(['first'])
-    wal.append(1, bytes('second'))
-    await wal.close()
-    expect(segmentFiles()).toEqual(['00000001.wal', '00000002.wal'])
   })
 
   test('a segment whose creation was interrupted is forgotten', async () => {

@@ -1,5 +1,4 @@
-/** Tests keys that are too long for LMDB: their cost, and files in the old format 2. */
-import { createHash } from 'node:crypto'
+/** Tests the cost of keys that are too long for LMDB, and that a file of another format is refused. */
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -75,65 +74,12 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
   })
 })
 
-describe('a file of another format', () => {
-  const keys = [1, 1932, 1933, 1939, 1940, 1941, 2000, 4095]
-    .flatMap((length) => ['', '\0', 'x', 'y'].map((last) => 'k'.repeat(length) + last))
-    .filter((key, i, all) => all.indexOf(key) === i)
-    .concat(Array.from({ length: 1100 }, (_, i) => `${'m'.repeat(2000)}${i}`))
-    .sort()
-
-  /**
-   * Writes the keys as release 0.2.0 did. Each has version 5, expires at 7, and has its last three bytes as
-   * its value.
-   */
-  async function writeOldFile(format: number): Promise<void> {
-    const root = lmdb.open({ path, noSubdir: false, pageSize: 4096, maxDbs: 4 })
-    const [items, expiries, , state] = ['items', 'expiries', 'sessions', 'state'].map((name) =>
-      root.openDB<Buffer, Buffer>({ name, keyEncoding: 'binary', encoding: 'binary' }),
-    )
-    const bytes = (text: string) => Buffer.from(text, 'latin1')
-    const [stamp, time] = [Buffer.alloc(16), Buffer.alloc(8)]
-    stamp.writeDoubleLE(5, 0)
-    stamp.writeDoubleLE(7, 8)
-    time.writeDoubleBE(7)
-    root.transactionSync(() => {
-      for (const key of keys) {
-        const isLong = key.length > 1940
-        const hash = createHash('sha256').update(key.slice(1940), 'latin1').digest().toString('latin1', 0, 16)
-        const row = isLong ? key.slice(0, 1940) + hash : key
-        const whole = isLong ? String.fromCharCode(key.length & 0xff, key.length >> 8) + key : ''
-        items?.putSync(bytes(`\x01${row}`), Buffer.concat([stamp, bytes(whole + key.slice(-3))]))
-        expiries?.putSync(bytes(`\x01${time.toString('latin1')}${row}`), bytes(isLong ? key : ''))
-      }
-      const applied = { epoch: 1, seq: 5 }
-      const meta = { format, applied, memberEpoch: 1, receivingSnapshot: false, keyCount: keys.length }
-      state?.putSync(bytes('\x01meta'), bytes(JSON.stringify(meta)))
-    })
-    await root.close()
-  }
-
-  test('2 is converted, with all values and expiries', async () => {
-    await writeOldFile(2)
-    await start().close()
-    const store = start()
-    expect([store.keyCount, store.meta.applied.seq]).toEqual([keys.length, 5])
-    const items = keys.map((key) => ({
-      key,
-      value: Uint8Array.from(Buffer.from(key.slice(-3), 'latin1')),
-      version: 5,
-      expiresAtWallMs: 7,
-    }))
-    expect(scan(store, '', null, 1e6)).toEqual(items)
-    expect(store.expired(asMillis(7), 1e6)).toEqual(keys.map((key) => ({ key, at: 7 })))
-    write(store, keys, null)
-    await store.flush()
-    expect(rowsReadBy(() => [...scan(store, '', null, 10), ...store.expired(asMillis(7), 10)], [])).toBe(0)
-  })
-
-  test('that is unknown is refused, and left as it is', async () => {
-    await writeOldFile(99)
-    const before = fs.readFileSync(join(path, 'data.mdb'))
-    expect(start).toThrow(FormatError)
-    expect(fs.readFileSync(join(path, 'data.mdb')).equals(before)).toBe(true)
-  })
+test.each([2, 99])('a file of format %i is refused, and left as it is', async (format) => {
+  const root = lmdb.open({ path, noSubdir: false, pageSize: 4096, maxDbs: 4 })
+  const state = root.openDB<Buffer, Buffer>({ name: 'state', keyEncoding: 'binary', encoding: 'binary' })
+  state.putSync(Buffer.from('\x01meta'), Buffer.from(JSON.stringify({ format })))
+  await root.close()
+  const before = fs.readFileSync(join(path, 'data.mdb'))
+  expect(start).toThrow(FormatError)
+  expect(fs.readFileSync(join(path, 'data.mdb')).equals(before)).toBe(true)
 })

@@ -1,0 +1,36 @@
+/** The one check by which servers, coordinators and nodes refuse a data directory of another format. */
+import * as v from 'valibot'
+import { parseJson } from '../../protocol/json.ts'
+import { packageVersion } from '../package-version.ts'
+
+/**
+ * The format of all data directories. Raise it with every change of what the files hold, or of what a log
+ * entry does when it is applied. Servers, coordinators and nodes share the number, so either all processes of
+ * a cluster refuse their directories or none does. The earlier version can then still start the whole cluster.
+ */
+export const DIRECTORY_FORMAT = 4
+
+/** The fields that mean the same in every format, past and future. */
+const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknown()) })
+
+/**
+ * Checks the format's number. Call this before anything in the directory is written, even its lock.
+ *
+ * @param json - the text of `identity.json` or `node.json`. If it has no number, this function accepts it, and
+ * the caller's parser reports the damage.
+ * @throws if the directory has an older or a newer format.
+ */
+export function checkDirectoryFormat(path: string, json: string): void {
+  const found = parseJson(formatSchema, json)
+  if (found === null || found.format === DIRECTORY_FORMAT) return
+  const writer = typeof found.version === 'string' ? ` from version ${found.version}` : ''
+  const advice =
+    found.format < DIRECTORY_FORMAT
+      ? 'Start the cluster with the build that used it last, and run its `catenary backup take`. Then start this build on empty ' +
+        'directories, and run `catenary restore`, once with --tree. "Upgrading" in docs/OPERATIONS.md has the steps.'
+      : 'Start the newer version that has written it. The data is not damaged.'
+  throw new Error(
+    `data directory ${path} has format ${found.format}${writer}, and this build of version ${packageVersion()} ` +
+      `reads only format ${DIRECTORY_FORMAT}. Nothing was changed. ${advice}`,
+  )
+}
