@@ -1,5 +1,4 @@
 import { allMoves } from '../../coordinator/manager/balance.ts'
-import { changeCluster } from '../../coordinator/manager-process/cluster-znode.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { BALANCE_ORDER_PATH, PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterTree, readClusterTree } from '../cluster/cluster-tree.ts'
@@ -23,11 +22,6 @@ export const rebalanceCommand = command({
     by: {
       choices: ['bytes', 'load'] as const,
       describe: 'Move slots instead of members, until the chains have about equally many bytes, or requests',
-      conflicts: 'auto',
-    },
-    auto: {
-      choices: ['on', 'off'] as const,
-      describe: 'Let the manager move members and heads by itself',
     },
     wait: flag('Wait until everything is moved'),
     ...ensembleOptions,
@@ -37,28 +31,18 @@ export const rebalanceCommand = command({
     '$0 rebalance': 'after servers were added, or after a rolling upgrade',
     '$0 rebalance --by bytes --plan': 'shows which slots would go to smaller chains',
     '$0 rebalance --by load': 'counts requests for three seconds, and moves slots away from busy chains',
-    '$0 rebalance --auto on': 'members move to new servers by themselves from now on',
   },
   epilogue:
-    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again.',
+    'One member moves at a time, and only while all chains are well. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again. After catenary settings --auto-balance on, the manager moves members by itself.',
   handler: async (args) => {
-    const { by, plan, auto, wait } = args
-    if (plan) refuseOptions(['auto', 'wait'], 'does nothing beside --plan, which changes nothing')
-    if (auto !== undefined) refuseOptions(['wait'], 'does nothing beside --auto')
+    const { by, plan, wait } = args
+    if (plan) refuseOptions(['wait'], 'does nothing beside --plan, which changes nothing')
     await withEnsemble({ ...args, endless: wait }, async (client, target) => {
       if (by !== undefined) return rebalanceSlots(client, target, by, args)
       const tree = await readClusterTree(client)
       if (hasFixedMembers(tree.options.replication))
         throw new Error('the members of a quorum are fixed when the cluster is created: nothing can be moved')
       if (plan) return say(planText(tree))
-      if (auto !== undefined) {
-        await changeCluster(client, () => ({ autoBalance: auto === 'on' }))
-        return say(
-          auto === 'on'
-            ? 'the manager moves members by itself from now on'
-            : 'the manager moves members only when it is told to',
-        )
-      }
       await client.ensurePath(PATHS.orders)
       await writeOrder(client, BALANCE_ORDER_PATH, null)
       if (!wait) return say('the manager does it; `catenary chain list` shows how far it is')

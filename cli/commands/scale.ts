@@ -10,7 +10,7 @@ import { waitFor } from '../cluster/wait-for.ts'
 import { command } from '../command.ts'
 import { flag, number, text } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
-import { checkPlacement } from '../options/placement.ts'
+import { checkPlacement, parsePlacement } from '../options/placement.ts'
 import { refuseWeaker, yesOption } from '../options/weaker-durability.ts'
 import { note, say } from '../output/print.ts'
 import { accessOf, ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
@@ -19,6 +19,7 @@ import type { Located } from '../target/locate.ts'
 const options = {
   replicas: number('Number of members that each chain is to have'),
   chain: text('Change the members of this chain only, such as c2'),
+  placement: text('In a cluster with sites: how the new number is shared among them, such as a:3,b:2'),
   chains: number('Number of chains that the cluster is to have; each gets its share of the slots'),
   wait: flag('Wait until it is done'),
   ...yesOption,
@@ -38,6 +39,7 @@ export const scaleCommand = command({
     '$0 scale --replicas 5': 'more reads: spare servers join every chain, one at a time',
     '$0 scale --replicas 5 --chain c2 --wait': 'one chain; returns when five members serve',
     '$0 scale --replicas 3': 'the members that are not needed leave',
+    '$0 scale --replicas 5 --placement a:3,b:2': 'with sites, the two must change together',
     '$0 scale --chains 4': 'more writes and data: new chains take over slots of the others',
     '$0 scale --chains 2': 'the newest chains give their slots to the others, and are removed',
   },
@@ -51,8 +53,13 @@ export const scaleCommand = command({
     if (replicas === undefined && chains === undefined)
       throw new UsageError('say what is to change: --replicas or --chains')
     if (replicas === undefined && chain !== undefined) throw new UsageError('--chain belongs to --replicas')
+    if (args.placement !== undefined && (replicas === undefined || chain !== undefined))
+      throw new UsageError(
+        '--placement belongs to --replicas of all chains; `catenary settings` changes it alone',
+      )
+    const placed = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
     await withEnsemble({ ...args, endless: args.wait }, async (client, target) => {
-      if (replicas !== undefined) await scaleMembers(client, { ...args, replicas })
+      if (replicas !== undefined) await scaleMembers(client, { ...args, replicas }, placed)
       if (chains !== undefined) await scaleChains(client, target, { ...args, chains })
     })
   },
@@ -77,6 +84,7 @@ async function scaleChains(
 async function scaleMembers(
   client: CoordinatorClient,
   { replicas, chain, wait, yes }: Arguments & { readonly replicas: number },
+  placed: Pick<ClusterOptions, 'placement'>,
 ): Promise<void> {
   const tree = await readClusterTree(client)
   if (hasFixedMembers(tree.options.replication))
@@ -84,10 +92,10 @@ async function scaleMembers(
       `the members of a quorum (--replication ${tree.options.replication}) are fixed when the cluster is created: nothing was changed`,
     )
   if (chain !== undefined) chainNamed(tree, chain)
-  const after = { ...tree.options, ...withReplicas(tree.options, replicas, chain) }
+  const after = { ...tree.options, ...withReplicas(tree.options, replicas, chain), ...placed }
   checkPlacement(after)
   refuseWeaker(tree.options, after, yes)
-  await changeCluster(client, (now) => withReplicas(now, replicas, chain))
+  await changeCluster(client, (now) => ({ ...withReplicas(now, replicas, chain), ...placed }))
   say(`${chain ?? 'every chain'} is to have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
   const usable = [...tree.servers.keys()].filter((server) => !tree.drains.includes(server)).length
   if (usable < replicas)

@@ -15,7 +15,6 @@ import { refuseWeaker, yesOption } from '../options/weaker-durability.ts'
 import { say, sayJson, table } from '../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../target/connect-coordinators.ts'
 import { jsonOption } from '../target/connect-store.ts'
-import { withReplicas } from './scale.ts'
 
 export const settingsCommand = command({
   command: 'settings',
@@ -27,14 +26,12 @@ export const settingsCommand = command({
     },
     'session-timeout': number('Milliseconds after which a server that reaches no coordinator leaves'),
     'silence-timeout': number('Milliseconds after which a member that does not answer the others leaves'),
-    replicas: number('Number of members of each chain, as catenary scale changes it'),
     placement: text(
       'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
     ),
     'auto-balance': {
       choices: ['on', 'off'] as const,
-      describe:
-        'Whether members move by themselves to even out the work, as catenary rebalance --auto changes it',
+      describe: 'Whether members move by themselves to even out the work',
     },
     'demote-slow': {
       choices: ['on', 'off'] as const,
@@ -56,13 +53,14 @@ export const settingsCommand = command({
     '$0 settings --session-timeout 5000': 'applies to each server from its next start',
   },
   epilogue: [
-    'replicas, placement, auto-balance and demote-slow: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
+    'placement, auto-balance and demote-slow: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout and auto-compact: at each server as soon as it hears of the change. Four round trips are added to the timeout.',
+    'catenary scale changes the number of replicas.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
   handler: async (args) => {
-    const { durability, replicas, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
+    const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
     const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
     await withEnsemble({ ...args, endless: true }, async (client) => {
       const before = await readClusterTree(client)
@@ -70,7 +68,6 @@ export const settingsCommand = command({
         ...(durability !== undefined && { durability }),
         ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
         ...(args['silence-timeout'] !== undefined && { silenceMs: args['silence-timeout'] }),
-        ...(replicas !== undefined && withReplicas(before.options, replicas, undefined)),
         ...(placement !== undefined && { placement }),
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
         ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
@@ -91,8 +88,8 @@ export const settingsCommand = command({
 })
 
 /** @throws if the cluster's replication protocol or its placement does not allow this change. */
-export function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptions>): void {
-  const ofMembers = change.replicationFactor ?? change.placement ?? change.autoBalance ?? change.demoteSlow
+function checkChange({ options: now }: ClusterTree, change: Partial<ClusterOptions>): void {
+  const ofMembers = change.placement ?? change.autoBalance ?? change.demoteSlow
   if (hasFixedMembers(now.replication) && ofMembers !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
   checkPlacement({ ...now, ...change })

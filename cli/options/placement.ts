@@ -26,6 +26,6 @@ export function checkPlacement({
   const other = [replicationFactor, ...Object.values(chainReplicas)].find((count) => count !== placed)
   if (placed === 0 || other === undefined) return
   throw new Error(
-    `the placement ${placementToText(placement)} is for ${placed} members in every chain, not for ${other}. Give --replicas and --placement together, with the same total; in a running cluster, \`catenary settings\` takes both`,
+    `the placement ${placementToText(placement)} is for ${placed} members in every chain, not for ${other}. Give --replicas and --placement together, with the same total; in a running cluster, \`catenary scale\` takes both`,
   )
 }

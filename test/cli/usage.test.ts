@@ -143,7 +143,8 @@ test('what cannot be understood ends with status 2 and says what would be', asyn
     [['znode'], /Which of ls, tree, get/],
     [['compare', '--list', '--rounds=2'], /--rounds does nothing beside --list/],
     [['explore', 'raft', '--depth', '1', '--powerCuts', '1'], /--power-cuts is not for explore raft/],
-    [['rebalance', '--plan', '--auto', 'on', '--timeout', '200ms'], /--auto does nothing beside --plan/],
+    [['rebalance', '--plan', '--wait', '--timeout', '200ms'], /--wait does nothing beside --plan/],
+    [['scale', '--chains', '2', '--placement', 'a:2'], /--placement belongs to --replicas/],
   ]
   await eachOf(cases, async ([args, says]) => {
     const { status, stdout, stderr } = await catenary(args)

@@ -77,7 +77,7 @@ test(
         const operate = async () => {
           await run(testing, 'scale', '--chains', '3', '--wait')
           await run(testing, 'chain', 'drain', 'n2')
-          await run(testing, 'chain', 'drain', 'n2', '--undo')
+          await run(testing, 'chain', 'add', 'n2', '--no-wait')
           await cluster.process('n4').kill()
           await run(testing, 'scale', '--chains', '1', '--wait')
         }

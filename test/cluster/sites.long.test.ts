@@ -128,6 +128,12 @@ test(
       const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
       const refused = await catenary(['scale', '--replicas', '4', ...ensemble])
       expect(refused.stderr).toContain('the placement a:2,b:1 is for 3 members in every chain, not for 4')
+      const scale = (replicas: string, placement: string) =>
+        catenary(['scale', '--replicas', replicas, '--placement', placement, '--wait', ...ensemble])
+      expect(await scale('4', 'a:2,b:2')).toMatchObject({ status: 0 })
+      await becomes('aabb')
+      expect(await scale('3', 'a:2,b:1')).toMatchObject({ status: 0 })
+      await becomes('aab')
       await cluster.process('n1').stop()
       await becomes('abb')
       cluster.process('n1').start()

@@ -1,3 +1,4 @@
+import { drainPath } from '../../../runtime/cluster-znodes.ts'
 import { membersText } from '../../cluster/cluster-status.ts'
 import {
   type ClusterTree,
@@ -8,10 +9,10 @@ import {
 } from '../../cluster/cluster-tree.ts'
 import { waitFor } from '../../cluster/wait-for.ts'
 import { command } from '../../command.ts'
+import { unlessAbsent } from '../../coordinators/znodes.ts'
 import { flagOn, several } from '../../options/option-kinds.ts'
 import { say } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
-import { removeMarker } from './drain.ts'
 
 export const addCommand = command({
   command: 'add <ids..>',
@@ -23,6 +24,7 @@ export const addCommand = command({
   },
   examples: {
     '$0 chain add n1': 'after catenary chain drain n1',
+    '$0 chain add n1 --no-wait': 'only cancels the drain, even if n1 is not running',
     '$0 server --id n4 --data ./n4 --port 7004 --http-port 8004': 'how a new server is added: start it',
   },
   epilogue: [
@@ -35,11 +37,11 @@ export const addCommand = command({
       const tree = await readClusterTree(client)
       const unknown: string[] = []
       for (const server of servers) {
-        const wasDrained = await removeMarker(client, server)
+        const wasDrained = (await unlessAbsent(client.delete(drainPath(server)))) !== null
         if (wasDrained) say(`${server} is no longer drained`)
         // Refuse a server that is not registered. The exception is a server that was drained (removed from
-        // its chains) earlier: it may be restarting, so we can wait for it.
-        if (!tree.servers.has(server) && !(wasDrained && wait)) unknown.push(server)
+        // its chains) earlier: it may be restarting.
+        if (!tree.servers.has(server) && !wasDrained) unknown.push(server)
       }
       if (unknown.length > 0) {
         throw new Error(

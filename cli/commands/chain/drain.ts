@@ -1,4 +1,3 @@
-import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
 import { drainPath, drainToData, PATHS } from '../../../runtime/cluster-znodes.ts'
 import {
@@ -11,9 +10,7 @@ import {
 import { writeOrder } from '../../cluster/manager-orders.ts'
 import { waitFor } from '../../cluster/wait-for.ts'
 import { command } from '../../command.ts'
-import { unlessAbsent } from '../../coordinators/znodes.ts'
 import { flag, flagOn, required } from '../../options/option-kinds.ts'
-import { refuseOptions } from '../../options/unused-options.ts'
 import { say } from '../../output/print.ts'
 import { ensembleOptions, withEnsemble } from '../../target/connect-coordinators.ts'
 
@@ -22,7 +19,6 @@ export const drainCommand = command({
   describe: 'Remove a server from each of its chains as soon as its replacement serves',
   positionals: { server: required('Id of a data server, such as n1') },
   options: {
-    undo: flag('Remove the marker, so that the manager may use the server again'),
     force: flag('Leave each chain at once, even without a replacement; the last serving member always stays'),
     wait: flagOn('Wait until the server is in no chain; --no-wait only sets the marker'),
     ...ensembleOptions,
@@ -30,20 +26,14 @@ export const drainCommand = command({
   examples: {
     '$0 chain drain n1': 'then n1 may be stopped',
     '$0 chain drain n1 --no-wait': 'marks it and returns',
-    '$0 chain drain n1 --undo': 'as catenary chain add n1, without waiting',
   },
   epilogue: [
-    'The marker is the znode /catenary/drain/SERVER. It stays until --undo or chain add, even if the server restarts.',
+    'The marker is the znode /catenary/drain/SERVER. It stays until catenary chain add, even if the server restarts.',
     'A server stays in a chain until enough others serve: start another server first, or use --force. Ctrl-C ends the command, not the draining.',
   ].join(' '),
   handler: async (args) => {
-    const { server, undo, force, wait } = args
-    if (undo) refuseOptions(['force', 'wait'], 'does nothing beside --undo')
-    await withEnsemble({ ...args, endless: wait && !undo }, async (client) => {
-      if (undo) {
-        const was = await removeMarker(client, server)
-        return say(was ? `${server} is no longer drained` : `${server} was not being drained`)
-      }
+    const { server, force, wait } = args
+    await withEnsemble({ ...args, endless: wait }, async (client) => {
       const tree = await readClusterTree(client)
       if (!tree.servers.has(server) && chainsWith(tree, server).length === 0) {
         throw new Error(`no server ${server} is registered or in a chain; ${knownServers(tree)}`)
@@ -56,19 +46,12 @@ export const drainCommand = command({
       await waitFor(
         client,
         (now) => stillIn(now, server),
-        `${server} is still marked; --undo takes that back`,
+        `${server} is still marked; \`catenary chain add ${server}\` takes that back`,
       )
       say(`${server} is in no chain`)
     })
   },
 })
-
-/**
- * Deletes the znode that tells the chain manager to remove this server from its chains (the drain marker).
- * Returns whether it existed.
- */
-export const removeMarker = async (client: CoordinatorClient, server: string): Promise<boolean> =>
-  (await unlessAbsent(client.delete(drainPath(server)))) !== null
 
 /** Describes which chains the server is still in, or returns null if it is in none. */
 export function stillIn(tree: ClusterTree, server: string): string | null {

@@ -28,7 +28,7 @@ export const moveHeadCommand = command({
   epilogue: [
     'The members before the new head become the tail, one at a time. All members serve throughout, and nothing is copied. Only if a step takes more than a second, the old head may leave and join again.',
     'In a chain with several sites, members of the same site that are before the new head leave and join again behind it, one at a time.',
-    'Writes stop for a moment at each step. The manager does it, also if this command ends. With rebalance --auto on, it may move the head again.',
+    'Writes stop for a moment at each step. The manager does it, also if this command ends. With settings --auto-balance on, it may move the head again.',
   ].join(' '),
   handler: async (args) => {
     const { chain, to, wait } = args

@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest'
+import { drainPath, PATHS } from '../../runtime/cluster-znodes.ts'
+import { catenary } from '../cli/run-catenary.ts'
+import { until, withCluster } from '../support/cluster.ts'
+
+test('chain add --no-wait cancels the drain of a server that is not running', () =>
+  withCluster({ coordinators: 1, servers: 1, replication: 1 }, async ({ cluster, coordinator }) => {
+    const tree = coordinator()
+    const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
+    const chain = (verb: string) => catenary(['chain', verb, 'n1', '--no-wait'], { env })
+    expect(await chain('drain')).toMatchObject({ status: 0 })
+    await cluster.process('n1').kill()
+    await until('n1 is not registered', async () => (await tree.getChildren(PATHS.servers)).length === 0)
+    expect(await chain('add')).toMatchObject({ status: 0, stdout: 'n1 is no longer drained\n' })
+    expect(await tree.exists(drainPath('n1'))).toBeNull()
+    expect(await chain('add')).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 not running') })
+  }))
