@@ -11,7 +11,9 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { nodePlatformOver } from '../../client/coordinator/node-platform.ts'
 import type { SessionPlatform } from '../../client/coordinator/platform.ts'
 import { coordinatorOver } from '../../client/coordinator/session-client.ts'
-import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { freePorts } from '../../launcher/free-ports.ts'
+import { LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { LocalProcess } from '../../launcher/local-process.ts'
 import { builtEntry, checkLogs, until } from './cluster.ts'
 
 export interface Coordinators {
@@ -32,9 +34,17 @@ export interface LocatedClient {
   member(): string
 }
 
-export async function withCoordinators(story: (coordinators: Coordinators) => Promise<void>): Promise<void> {
+/**
+ * @param options.joining - the names of further coordinators. They are not members yet. The story starts each of
+ * them, and adds it to the ensemble.
+ */
+export async function withCoordinators(
+  story: (coordinators: Coordinators) => Promise<void>,
+  { joining = [] }: { readonly joining?: readonly string[] } = {},
+): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-coordinators-'))
-  const cluster = await layOutCluster({ directory, entry: builtEntry(), servers: 0 })
+  const founders = await layOutCluster({ directory, entry: builtEntry(), servers: 0 })
+  const cluster = await withJoining(founders, joining)
   const clients: CoordinatorClient[] = []
   const nameOfPort = new Map(cluster.coordinators.map(({ name }) => [cluster.port(name), name]))
 
@@ -82,12 +92,12 @@ export async function withCoordinators(story: (coordinators: Coordinators) => Pr
     },
     untilServing: () =>
       until('every member serves', async () =>
-        (await Promise.all(cluster.coordinators.map(({ name }) => serves(name)))).every(Boolean),
+        (await Promise.all(founders.coordinators.map(({ name }) => serves(name)))).every(Boolean),
       ),
   }
   let failed = true
   try {
-    for (const process of cluster.processes) process.start()
+    for (const process of founders.processes) process.start()
     await coordinators.untilServing()
     await story(coordinators)
     checkLogs(cluster)
@@ -98,6 +108,28 @@ export async function withCoordinators(story: (coordinators: Coordinators) => Pr
     if (failed) console.error(`kept for a look: ${directory}`)
     else await rm(directory, { recursive: true, force: true })
   }
+}
+
+/** Returns the cluster with further coordinators, which ask the founders for the ensemble when they start. */
+async function withJoining(founders: LocalCluster, names: readonly string[]): Promise<LocalCluster> {
+  const ports = new Map(
+    founders.coordinators.map(({ name }) => [
+      name,
+      { main: founders.port(name), http: founders.httpPort(name), peer: founders.peerPort(name), redis: 0 },
+    ]),
+  )
+  const coordinators = [...founders.coordinators]
+  const free = await freePorts(3 * names.length)
+  for (const name of names) {
+    const [main = 0, http = 0, peer = 0] = free.splice(0, 3)
+    ports.set(name, { main, http, peer, redis: 0 })
+    const own = ['--id', name, '--data', founders.dataDirectory(name), '--http-port', String(http)]
+    const members = ['--members', `${name}=${founders.host(name)}:${peer}:${main}`]
+    const args = ['coordinator', ...own, ...members, '--join', founders.coordinatorAddresses.join(',')]
+    const logFile = join(founders.logDirectory, `${name}.log`)
+    coordinators.push(new LocalProcess({ name, entry: founders.options.entry, args, logFile }))
+  }
+  return new LocalCluster(founders.options, { coordinators, managers: [], servers: [], ports })
 }
 
 /**

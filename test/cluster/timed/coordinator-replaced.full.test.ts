@@ -1,13 +1,102 @@
 import { expect, test } from 'vitest'
-import { builtEntry, STORY_TIMEOUT_MS } from '../../support/cluster.ts'
-import { replaceVoters } from '../replace-coordinator-story.ts'
+import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { catenary } from '../../cli/run-catenary.ts'
+import { STORY_TIMEOUT_MS } from '../../support/cluster.ts'
+import { type Coordinators, withCoordinators } from '../../support/coordinators.ts'
 
-test('voters are replaced, the leader among them, while writes go on: none waits for long', {
-  timeout: STORY_TIMEOUT_MS,
-}, async () => {
-  const { longestMs, writes } = await replaceVoters(builtEntry())
-  console.log(`longest wait of ${writes} writes: ${longestMs.toFixed(0)} ms`)
+/** Retries `work` for as long as it fails with a connection error. */
+async function persistently(work: () => Promise<unknown>): Promise<void> {
+  for (;;) {
+    try {
+      await work()
+      return
+    } catch (error) {
+      if (!isCoordinatorError(error, 'CONNECTION_LOSS')) throw error
+      await new Promise((resolve) => setTimeout(resolve, 5))
+    }
+  }
+}
+
+/** Sends writes one after another, and records the longest time that one took, including retries. */
+class Writes {
+  longestMs = 0
+  count = 0
+  #ends = false
+  readonly #done: Promise<void>
+
+  constructor(client: CoordinatorClient) {
+    this.#done = this.#run(client)
+  }
+
+  async #run(client: CoordinatorClient): Promise<void> {
+    await persistently(() => client.ensurePath('/written'))
+    while (!this.#ends) {
+      const begun = performance.now()
+      await persistently(() => client.setData('/written', String(this.count)))
+      this.longestMs = Math.max(this.longestMs, performance.now() - begun)
+      this.count += 1
+    }
+  }
+
+  async end(): Promise<void> {
+    this.#ends = true
+    await this.#done
+  }
+}
+
+async function replaceVoters(coordinators: Coordinators): Promise<void> {
+  const { cluster } = coordinators
+  const { client } = coordinators.client({ sessionTimeoutMs: 6000 })
+  const names = [1, 2, 4, 5].map((number) => `coordinator-${number}`)
+  const through = ['--coordinator', names.map((name) => cluster.address(name)).join(',')]
+  const command = async (...words: string[]) => {
+    const { status, stdout, stderr } = await catenary(['coordinator', ...words, ...through])
+    expect(status, stderr).toBe(0)
+    return stdout
+  }
+  const row = (name: string) =>
+    `${name}=${cluster.host(name)}:${cluster.peerPort(name)}:${cluster.port(name)}`
+
+  const writes = new Writes(client)
+  await expect.poll(() => writes.count).toBeGreaterThan(20)
+  writes.longestMs = 0 // ignore the wait while the ensemble started
+  cluster.process('coordinator-4').start()
+  expect(await command('replace', 'coordinator-3', row('coordinator-4'))).toMatch(/4 +│ votes/)
+  await cluster.process('coordinator-3').kill()
+  cluster.process('coordinator-5').start()
+  await command('add', row('coordinator-5'))
+  const leader = await coordinators.leader()
+  await command('remove', leader)
+  await cluster.process(leader).kill()
+  const before = writes.count
+  await expect.poll(() => writes.count).toBeGreaterThan(before + 50)
+  await writes.end()
+
+  const { members } = JSON.parse(await command('list', '--json')) as {
+    members: { number: number; role: string }[]
+  }
+  const stayed = names.filter((name) => name !== leader)
+  expect(members.map(({ number }) => `coordinator-${number}`)).toEqual(stayed)
+  expect(members.map(({ role }) => role)).toEqual(['participant', 'participant', 'participant'])
+  // Kill the remaining old member. The new members alone are a majority, and must have all data.
+  await cluster.process(stayed[0] ?? '').kill()
+  let data = ''
+  await persistently(async () => {
+    await client.sync('/written')
+    data = new TextDecoder().decode((await client.getData('/written')).data)
+  })
+  expect(data).toBe(String(writes.count - 1))
+  await persistently(() => client.setData('/written', 'end'))
+
+  console.log(`longest wait of ${writes.count} writes: ${writes.longestMs.toFixed(0)} ms`)
   // On an idle machine the longest wait is far below this limit, because a leaving coordinator closes its
   // clients' connections.
-  expect(longestMs).toBeLessThan(5000)
-})
+  expect(writes.longestMs).toBeLessThan(5000)
+}
+
+test(
+  'voters are replaced, the leader among them, while writes go on: none waits for long',
+  { timeout: STORY_TIMEOUT_MS },
+  () => withCoordinators(replaceVoters, { joining: ['coordinator-4', 'coordinator-5'] }),
+)
