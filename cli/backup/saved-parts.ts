@@ -1,9 +1,9 @@
 import type { StoredItem } from '../../chain/store/clean-store.ts'
 import { partsIn, RESERVED, TOMBSTONES } from '../../protocol/collections.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type OldPart, oldPartIn, oldTypeOf } from '../../protocol/old-layout.ts'
 import { MemberBatch } from '../records/member-batch.ts'
 import type { ImportRecord, MembersRecord } from '../records/record.ts'
+import { type OldPart, oldPartIn, oldTypeOf } from './old-layout.ts'
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 

@@ -3,8 +3,8 @@
  * for each member of a sorted set. Backups of formats 1 and 2 have this layout, and only `restore` reads it.
  * These constants must not follow changes of `collections.ts`.
  */
-import { type CollectionType, isRoot, RESERVED } from './collections.ts'
-import { asKey, type Key } from './ids.ts'
+import { type CollectionType, isRoot, RESERVED } from '../../protocol/collections.ts'
+import { asKey, type Key } from '../../protocol/ids.ts'
 
 const PART = `${RESERVED}p`
 const BORN_BYTES = 7
