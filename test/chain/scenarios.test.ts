@@ -3,7 +3,7 @@ import { PLAIN_HOOKS } from '../../chain/plain-hooks.ts'
 import { type CoreOptions, type Extensions, newReplica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
-import type { Core } from '../../sim/server/bare-replica.ts'
+import type { Core } from '../support/bare-replica.ts'
 import { replayScenario, scenarioFiles } from '../support/scenario-file.ts'
 import { ScenarioWorld } from '../support/scenario-world.ts'
 

@@ -19,7 +19,7 @@ import {
 import { deepFreeze } from '../../sim/deep-freeze.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { checkLinks } from '../../sim/rules/neighbours.ts'
-import { BareReplica, type Core, FOREVER } from '../../sim/server/bare-replica.ts'
+import { BareReplica, type Core, FOREVER } from './bare-replica.ts'
 import { IterationStore } from './iteration-store.ts'
 
 export const CHAIN = asChainId('c0')

@@ -9,7 +9,7 @@ import type { ClientMessage, ServerMessage } from '../../../protocol/client-mess
 import type { Failure, WriteResult } from '../../../protocol/commands.ts'
 import { asMillis, asRequestId, asRequestNumber, asSessionId, type Key } from '../../../protocol/ids.ts'
 import { slotOf } from '../../../protocol/slots.ts'
-import { FOREVER } from '../../../sim/server/bare-replica.ts'
+import { FOREVER } from '../../support/bare-replica.ts'
 import { plainText } from '../canonical.ts'
 import type { LocalMachine } from '../local-states.ts'
 import { CHAINS } from './scope.ts'

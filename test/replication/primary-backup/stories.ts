@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { ReplicaOptions } from '../../../chain/extensions.ts'
 import { createPrimaryBackup } from '../../../replication/primary-backup/state.ts'
 import { step } from '../../../replication/primary-backup/step.ts'
-import type { Core } from '../../../sim/server/bare-replica.ts'
+import type { Core } from '../../support/bare-replica.ts'
 import { replayScenario, scenarioFiles } from '../../support/scenario-file.ts'
 import { ScenarioWorld } from '../../support/scenario-world.ts'
 

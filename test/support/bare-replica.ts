@@ -14,7 +14,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { ChangesResult, Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
 import { asIncarnation, asMillis, type RequestId, type ServerId } from '../../protocol/ids.ts'
-import { ChainLog } from './chain-log.ts'
+import { ChainLog } from '../../sim/server/chain-log.ts'
 
 export const FOREVER = asMillis(1e15)
 
