@@ -9,7 +9,7 @@ import { filesBelow, readArguments, SOURCE_FOLDERS } from './source-files.mjs'
 /** The last file that the compiler writes. Its modification time is taken as the time of the build. */
 const STAMP = 'dist/.tsbuildinfo'
 /** Folders with programs that only this project's developers run. */
-const TOOL_FOLDERS = ['test/bench', 'test/fuzz', 'test/mutants']
+const TOOL_FOLDERS = ['test/bench', 'test/explore', 'test/fuzz', 'test/mutants', 'test/torture']
 const PAGE_SOURCE = 'learn/page/index.html'
 const PAGES = ['page', 'student-page'].map((name) => `dist/${name}/index.html`)
 

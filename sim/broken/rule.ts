@@ -101,7 +101,7 @@ export interface BySimulation {
  * order of events that is too rare for random runs.
  */
 interface ByExploration {
-  /** The command-line options of `catenary explore move` with which the search finds the bug. */
+  /** The command-line options of `test/explore/main.ts move` with which the search finds the bug. */
   readonly exploring: string
 }
 

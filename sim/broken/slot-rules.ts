@@ -17,7 +17,7 @@ type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 /** The faults to inject when these rules are tested: slot moves, and the faults that can disturb a move. */
 const FAULTS = 'slot-moves,crash,pause,partition,link-break,client-crash'
 
-/** Options of `catenary explore move` that give each of the two chains only one member. */
+/** Options of the exploration of a move that give each of the two chains only one member. */
 const ALONE = '--members 1 --targets 1'
 const POWER_CUT = `${ALONE} --writes 0 --power-cuts 1`
 

@@ -142,9 +142,9 @@ test('what cannot be understood ends with status 2 and says what would be', asyn
     [['scan', '--prefix', 'a', '--prefix', 'b'], /--prefix is given 2 times/],
     [['znode'], /Which of ls, tree, get/],
     [['compare', '--list', '--rounds=2'], /--rounds does nothing beside --list/],
-    [['explore', 'raft', '--depth', '1', '--powerCuts', '1'], /--power-cuts is not for explore raft/],
     [['rebalance', '--plan', '--wait', '--timeout', '200ms'], /--wait does nothing beside --plan/],
     [['scale', '--chains', '2', '--placement', 'a:2'], /--placement belongs to --replicas/],
+    [['compare', '--list', '--warmUp', '1'], /--warm-up does nothing beside --list/],
   ]
   await eachOf(cases, async ([args, says]) => {
     const { status, stdout, stderr } = await catenary(args)

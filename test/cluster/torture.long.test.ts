@@ -1,14 +1,23 @@
-import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { execFile, spawn } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { readHistory } from '../../sim/checker/formats/read-history.ts'
-import { catenary, eachOf } from '../cli/run-catenary.ts'
+import { type Ended, eachOf } from '../cli/run-catenary.ts'
 import { builtEntry, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'catenary-torture-test-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
+
+const program = () => join(dirname(builtEntry()), '..', 'test', 'torture', 'main.js')
+
+const torture = (words: readonly string[]) =>
+  new Promise<Ended>((resolve) => {
+    const child = execFile(process.execPath, [program(), ...words], (_, stdout, stderr) =>
+      resolve({ status: child.exitCode, stdout, stderr }),
+    )
+  })
 
 /** Lists the files that a torture run has left in its temporary directory. */
 const leftIn = (temporary: string) => readdirSync(temporary)
@@ -26,11 +35,10 @@ function processesOf(directory: string): string[] {
   })
 }
 
-describe('catenary torture', () => {
+describe('the torture', () => {
   test('kills and pauses real processes, and finds what clients saw linearizable', {
     timeout: STORY_TIMEOUT_MS,
   }, async () => {
-    builtEntry()
     const out = join(root, 'out')
     const words = [
       '--minutes',
@@ -44,7 +52,7 @@ describe('catenary torture', () => {
       '--out',
       out,
     ]
-    const { status, stdout, stderr } = await catenary(['torture', ...words])
+    const { status, stdout, stderr } = await torture(words)
     expect(stderr).toBe('')
     expect(stdout).toMatch(/SIGKILL/)
     expect(stdout).toMatch(/SIGSTOP/)
@@ -61,7 +69,7 @@ describe('catenary torture', () => {
   }, async () => {
     const out = join(root, 'moves')
     const words = '--minutes 0.5 --seed 3 --clients 4 --faults chains,move,rebalance,kill-manager'.split(' ')
-    const { status, stdout } = await catenary(['torture', ...words, '--out', out])
+    const { status, stdout } = await torture([...words, '--out', out])
     expect(stdout).toContain('the manager has died')
     expect(status, stdout).toBe(0)
     const { operations } = readHistory(readFileSync(join(out, 'history.ndjson'), 'utf8'))
@@ -72,7 +80,7 @@ describe('catenary torture', () => {
     timeout: STORY_TIMEOUT_MS,
   }, async () => {
     const temporary = mkdtempSync(join(root, 'tmp-'))
-    const child = spawn(process.execPath, [builtEntry(), 'torture', '--minutes', '5', '--seed', '2'], {
+    const child = spawn(process.execPath, [program(), '--minutes', '5', '--seed', '2'], {
       env: { ...process.env, TMPDIR: temporary },
       stdio: ['ignore', 'pipe', 'inherit'],
     })
@@ -90,8 +98,6 @@ describe('catenary torture', () => {
   })
 
   test('names options that make no sense', async () => {
-    const used = mkdtempSync(join(root, 'used-'))
-    writeFileSync(join(used, 'something'), '')
     const wrong: [words: string[], complaint: string][] = [
       [
         ['--faults', 'kill,flood'],
@@ -100,20 +106,18 @@ describe('catenary torture', () => {
       [['--faults', 'kill,kill'], '--faults: kill is named twice'],
       [['--minutes', '0'], '--minutes: use a number from 0.1 to 10000; not 0'],
       [['--minutes', 'long'], '--minutes: use a number from 0.1 to 10000; what was given is no number'],
-      [['--seed', '-1'], '--seed: use a whole number from 0 to 4294967295; not -1'],
+      [['--seed=-1'], '--seed: use a whole number from 0 to 4294967295; not -1'],
       [['--seed', '1.5'], '--seed: use a whole number from 0 to 4294967295; not 1.5'],
       [['--clients', '0'], '--clients: use a whole number from 1 to 64; not 0'],
-      [['--servers', '31'], '--servers: use a whole number from 1 to 30; not 31'],
-      [['--chains', '65'], '--chains: use a whole number from 1 to 64; not 65'],
       [['--transport', 'carrier-pigeon'], 'carrier-pigeon'],
       [
         ['--transport', 'nats://127.0.0.1:1', '--faults', 'partition'],
         '--faults partition: not here: over nats://',
       ],
-      [['--data', used], `--data ${used}: the directory is not empty`],
+      [['--flood'], "Unknown option '--flood'"],
     ]
     await eachOf(wrong, async ([words, complaint]) => {
-      const { status, stdout, stderr } = await catenary(['torture', ...words])
+      const { status, stdout, stderr } = await torture(words)
       expect(stderr).toContain(complaint)
       expect([status, stdout]).toEqual([2, ''])
     })

@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { loadPackage, missingPackage } from '../../sim/local-cluster/optional-package.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 
@@ -16,9 +15,4 @@ test('ioredis is not installed with the program, and no command needs it in orde
   const importsIt = (path: string) =>
     /^import (?!type ).* from 'ioredis'/m.test(readFileSync(join(ROOT, path), 'utf8'))
   expect(sources.filter(importsIt)).toEqual([])
-})
-
-test('a package that is missing is named with the command that installs it', async () => {
-  expect(missingPackage('ioredis')).toBeNull()
-  await expect(loadPackage('not-there')).rejects.toThrow('npm install --no-save not-there')
 })

@@ -12,10 +12,8 @@ import type { MoveScope } from './move/scope.ts'
 import { RaftModel, type RaftScope } from './raft/model.ts'
 import { type Model, Search } from './search.ts'
 
-interface ExploreLimits {
-  readonly depthMax: number
-  readonly statesMax: number
-  readonly minutes: number
+interface Output {
+  /** Whether to print one JSON object instead of text. */
   readonly json: boolean
 }
 
@@ -23,9 +21,9 @@ type Sized = Model & { readonly sizes: Sizes }
 
 export function exploreChain(
   scope: ChainScope,
-  limits: ExploreLimits,
   broken: BrokenRule | null,
-): Promise<void> {
+  { json }: Output,
+): Promise<number> {
   const { members, writes, reads, crashes, joins, rotations, partitions, restarts, hasty, holds, snapshots } =
     scope
   const parts = [
@@ -36,10 +34,10 @@ export function exploreChain(
     boundOf(holds),
   ]
   if (broken !== null) parts.push(`without the rule that ${broken.rule}`)
-  return explore(new ChainModel(scope, broken), { title: parts.join(', '), scope, limits })
+  return explore(new ChainModel(scope, broken), { title: parts.join(', '), scope, json })
 }
 
-export function exploreMove(scope: MoveScope, limits: ExploreLimits): Promise<void> {
+export function exploreMove(scope: MoveScope, { json }: Output): Promise<number> {
   const { members, targets, moves, writes, reads, retries, crashes, powerCuts, hasty } = scope
   const parts = [
     `chains of ${members} and ${targets}, two keys`,
@@ -49,7 +47,7 @@ export function exploreMove(scope: MoveScope, limits: ExploreLimits): Promise<vo
       ? 'every order'
       : 'every order in which the members of a chain learn its configurations together',
   ]
-  return explore(new MoveModel(scope), { title: parts.join(', '), scope, limits })
+  return explore(new MoveModel(scope), { title: parts.join(', '), scope, json })
 }
 
 const counted = (counts: Readonly<Record<string, number>>): string[] =>
@@ -65,32 +63,31 @@ function boundOf(holds: number | null): string {
   return `requests and faults at any moment, ${held} held up, the rest in one order`
 }
 
-export function exploreRaft(
-  scope: RaftScope,
-  limits: ExploreLimits,
-  broken: BrokenRule | null,
-): Promise<void> {
+export function exploreRaft(scope: RaftScope, broken: BrokenRule | null, { json }: Output): Promise<number> {
   const { members, entries, crashes, campaigns, heartbeats, network } = scope
   const title =
     `a Raft ensemble of ${members}, ${entries} x entry, ${crashes} x crash, ${campaigns} x campaign, ` +
     `${heartbeats} x heartbeat, every order (${network === 'any' ? 'messages overtake each other' : 'links are FIFO'})`
   const without = broken === null ? '' : `, without the rule that ${broken.rule}`
-  return explore(new RaftModel(scope, broken), { title: `${title}${without}`, scope, limits })
+  return explore(new RaftModel(scope, broken), { title: `${title}${without}`, scope, json })
 }
 
+/** A million states need about 50 MB. */
+const STATES_MAX = 20_000_000
+const DURATION_MS_MAX = 10 * 60_000
 const SLICE = 5000
 const PROGRESS_MS = 2000
 
+/** @returns the exit status. */
 async function explore(
   model: Sized,
-  run: { readonly title: string; readonly scope: object; readonly limits: ExploreLimits },
-): Promise<void> {
-  const { limits } = run
-  const search = new Search(model, limits)
+  run: { readonly title: string; readonly scope: object; readonly json: boolean },
+): Promise<number> {
+  const search = new Search(model, { statesMax: STATES_MAX })
   const startedAt = performance.now()
-  const until = startedAt + limits.minutes * 60_000
+  const until = startedAt + DURATION_MS_MAX
   let toldAt = startedAt
-  if (!limits.json) say(`explores ${run.title}`)
+  if (!run.json) say(`explores ${run.title}`)
   while (!search.done && performance.now() < until) {
     search.advance(SLICE)
     if (performance.now() - toldAt >= PROGRESS_MS && process.stderr.isTTY) {
@@ -103,17 +100,17 @@ async function explore(
     await new Promise((resolve) => setImmediate(resolve)) // yield, so that Ctrl-C is handled
   }
   tell(search, model, { ...run, seconds: (performance.now() - startedAt) / 1000 })
-  if (search.violation !== null) process.exitCode = 1
+  return search.violation === null ? 0 : 1
 }
 
 function tell(
   search: Search,
   model: Sized,
-  run: { readonly scope: object; readonly limits: ExploreLimits; readonly seconds: number },
+  run: { readonly scope: object; readonly json: boolean; readonly seconds: number },
 ): void {
   const { states, covered, transitions, completeDepth, frontier, missChance, violation } = search
   const { locals, pairs } = model.sizes
-  if (run.limits.json) {
+  if (run.json) {
     const seconds = Math.round(run.seconds * 10) / 10
     sayJson({
       ...run.scope,

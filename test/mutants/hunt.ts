@@ -43,7 +43,7 @@ const MISFIT = /is not (defined|a function|iterable)|Cannot (read|set|destructur
  */
 export async function hunt(cli: string, { name, noticed }: Mutant, seeds = SEEDS_MAX): Promise<Kill | null> {
   const kill = await ('exploring' in noticed
-    ? explore(cli, ['explore', 'move', ...noticed.exploring.split(' ')])
+    ? explore(cli, noticed.exploring)
     : 'story' in noticed
       ? tell(cli, noticed.story)
       : simulate(cli, noticed, seeds))
@@ -57,10 +57,16 @@ async function tell(cli: string, title: string): Promise<Kill | null> {
   return failure === null ? null : { by: 'a story', what: failure, again: `node ${teller} '${title}'` }
 }
 
-async function explore(cli: string, words: readonly string[]): Promise<Kill | null> {
-  const { states, violation } = await reportOf<ExploreReport>(cli, words)
+async function explore(cli: string, options: string): Promise<Kill | null> {
+  const explorer = join(dirname(cli), '..', 'test', 'explore', 'main.js')
+  const words = ['move', ...options.split(' ')]
+  const { states, violation } = await reportOf<ExploreReport>(explorer, words)
   return (
-    violation && { by: `${states} states`, what: violation.message, again: ['node', cli, ...words].join(' ') }
+    violation && {
+      by: `${states} states`,
+      what: violation.message,
+      again: ['node', explorer, ...words].join(' '),
+    }
   )
 }
 

@@ -25,7 +25,7 @@ Rules that a seed notices: ${names('seed')}
 
 Rules that a short story notices: ${names('story')}
 
-Rules that are left to "catenary explore move", without a seed: ${names('exploring')}`
+Rules that are left to the exploration of a move, without a seed: ${names('exploring')}`
 
 const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
 const { values, positionals: words } = readCommandLine()

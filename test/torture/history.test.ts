@@ -76,8 +76,8 @@ describe('the verdict', () => {
     const [wrong, ...others] = doubtfulIn(verdict)
     expect([wrong?.name, others]).toEqual(['x', []])
     expect(eventsOf(recorder.events, wrong?.operations ?? [])).toHaveLength(4)
-    writePage(join(directory, 'page.html'), verdict, { command: 'catenary torture --seed 7' })
-    expect(readFileSync(join(directory, 'page.html'), 'utf8')).toContain('catenary torture --seed 7')
+    writePage(join(directory, 'page.html'), verdict, { command: 'torture --seed 7' })
+    expect(readFileSync(join(directory, 'page.html'), 'utf8')).toContain('torture --seed 7')
   })
 })
 

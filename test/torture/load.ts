@@ -9,7 +9,6 @@ import type { HistoryRecorder } from '../../sim/client/history.ts'
 import { KeyGroups } from '../../sim/client/key-groups.ts'
 import { Workload, type WorkloadClient } from '../../sim/client/workload.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import { missingPackage } from '../../sim/local-cluster/optional-package.ts'
 import { PinnedReader } from './pinned-reader.ts'
 import { RedisWitness } from './redis-witness.ts'
 
@@ -54,7 +53,7 @@ export class Load {
 
   /**
    * Starts the clients. Half of them write with sessions. Each server also gets one reader that uses no other
-   * server. Two Redis clients are added if ioredis is installed.
+   * server. Two Redis clients are added.
    */
   static async start(cluster: LocalCluster, options: LoadOptions): Promise<Load> {
     const load = new Load(cluster, options)
@@ -66,8 +65,8 @@ export class Load {
         reader.start()
       }
       for (const workload of load.#workloads) workload.start()
-      for (const name of missingPackage('ioredis') === null ? ['ioredis-1', 'ioredis-2'] : [])
-        load.#witnesses.push(await RedisWitness.start(cluster, name, load.#optionsOf(name)))
+      for (const name of ['ioredis-1', 'ioredis-2'])
+        load.#witnesses.push(RedisWitness.start(cluster, name, load.#optionsOf(name)))
       return load
     } catch (error) {
       await load.close()

@@ -3,9 +3,8 @@
  * theirs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cluster } from 'ioredis'
+import { Cluster } from 'ioredis'
 import type { LocalCluster } from '../../launcher/local-cluster.ts'
-import { loadIoredis } from '../../sim/local-cluster/optional-package.ts'
 import type { PinnedReaderOptions } from './pinned-reader.ts'
 
 const PATIENCE_MS = 3000
@@ -18,15 +17,8 @@ export class RedisWitness {
   readonly #ended: Promise<void>
   #stopped = false
 
-  /**
-   * Starts a Redis client, which begins to work immediately. @throws if the package ioredis is not installed.
-   */
-  static async start(
-    cluster: LocalCluster,
-    name: string,
-    options: PinnedReaderOptions,
-  ): Promise<RedisWitness> {
-    const { Cluster } = await loadIoredis()
+  /** Starts a Redis client, which begins to work immediately. */
+  static start(cluster: LocalCluster, name: string, options: PinnedReaderOptions): RedisWitness {
     const listeners = cluster.servers.map((server) => ({
       host: cluster.host(server.name),
       port: cluster.redisPort(server.name),

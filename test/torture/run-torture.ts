@@ -1,4 +1,4 @@
-/** The terminal interface of `catenary torture`: progress, a table, a verdict and an exit status. */
+/** The terminal interface of the torture test: progress, a table, a verdict and an exit status. */
 
 import { clearLine, cursorTo } from 'node:readline'
 import { UsageError } from '../../cli/options/parse-values.ts'

@@ -2,7 +2,7 @@
  * The torture test: runs clients and faults against a cluster of real processes, and checks the recorded
  * history.
  */
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,7 +11,6 @@ import type { Verdict } from '../../sim/checker/verdict.ts'
 import { HistoryRecorder } from '../../sim/client/history.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
-import { missingPackage } from '../../sim/local-cluster/optional-package.ts'
 import { writeHistory } from '../../sim/write-history.ts'
 import { checkHistory, doubtfulIn } from './checker.ts'
 import { FAULT_KINDS, type FaultKind } from './faults.ts'
@@ -38,11 +37,6 @@ export interface TortureOptions {
   readonly servers: number
   readonly chains: number
   readonly transport: string
-  /**
-   * Directory for the data of the processes, which must be absent or empty. Null: a temporary one, removed at
-   * the end.
-   */
-  readonly data: string | null
   /**
    * Directory for the history. If null, the history is written only if something is wrong, and to a temporary
    * directory.
@@ -87,15 +81,9 @@ const PROGRESS_MS = 500
 const AFTERMATH_MS = 1500
 
 export async function torture(options: TortureOptions, talk: TortureTalk): Promise<TortureResult> {
-  const isTemporary = options.data === null
-  const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-torture-'))
-  if (existsSync(directory) && readdirSync(directory).length > 0)
-    throw new TortureRefusal(`--data ${directory}: the directory is not empty`)
-  mkdirSync(directory, { recursive: true })
+  const directory = mkdtempSync(join(tmpdir(), 'catenary-torture-'))
   let testbed: Testbed | null = null
-  const remove = () => {
-    if (isTemporary) rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
-  }
+  const remove = () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
   try {
     testbed = await prepareTestbed({
       directory,
@@ -106,8 +94,6 @@ export async function torture(options: TortureOptions, talk: TortureTalk): Promi
     process.on('exit', remove) // registered last, so the disks are unmounted before it runs
     talk.signal.throwIfAborted()
     const faults = allowedFaults(options, testbed, talk)
-    const missing = missingPackage('ioredis')
-    if (missing !== null) talk.say(`without clients of Redis: ${missing}`)
     return await onTestbed(options, { directory, testbed, faults }, talk)
   } finally {
     await testbed?.close()
