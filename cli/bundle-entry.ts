@@ -1,8 +1,15 @@
-/**
- * The entry point of the bundle that scripts/bundle-commands.mjs builds. It runs one of `CLUSTER_COMMANDS`.
- */
-import { CLUSTER_COMMANDS, loaderOf } from './cluster-commands.ts'
-import { runCommandLine } from './command-line.ts'
+/** Runs the command that the command line names. scripts/bundle-commands.mjs bundles this program. */
+import { asksForOverview, commandsFor } from './commands.ts'
 
 // Do not use a top-level `await`: the command's chunk may import this chunk, which would deadlock.
-void loaderOf(process.argv[2] ?? '', CLUSTER_COMMANDS)?.().then((command) => runCommandLine([command]))
+void run(process.argv.slice(2))
+
+async function run(words: readonly string[]): Promise<void> {
+  if (asksForOverview(words)) {
+    const { overview } = await import('./overview.ts')
+    console.log(overview())
+  } else {
+    const { runCommandLine } = await import('./command-line.ts')
+    await runCommandLine(await commandsFor(words[0] ?? ''))
+  }
+}

@@ -1,24 +1,22 @@
 // Builds the files that the `exports` of a package name, after the compiler has written the declarations.
-// - Code: `.cjs` files, because Jest cannot load ES modules by default. With `--esm`, `.js` files too.
+// - Code: `.mjs` files, and `.cjs` files because Jest cannot load ES modules by default.
 // - Types: they are published once, as `.d.cts` files. The `.d.mts` file of each entry exports them again.
-// Usage, in the folder of the package: node scripts/build-exports.mjs [--esm]
+// Usage, in the folder of the package: node scripts/build-exports.mjs
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative } from 'node:path'
-import { parseArgs } from 'node:util'
 import { build } from 'rolldown'
 
 const SOURCES = join(import.meta.dirname, '..')
 const RELATIVE_IMPORT = /((?:from |import\()['"])(\.[^'"]*)\.[jt]s(?=['"])/g
 
-const { esm } = parseArgs({ options: { esm: { type: 'boolean', default: false } } }).values
 /** The entries as paths without an extension, such as `client/index`. */
 const entries = Object.values(JSON.parse(readFileSync('package.json', 'utf8')).exports)
   .filter((entry) => entry.import !== undefined)
-  .map((entry) => relative('dist', entry.import.default).replace(/\.js$/, ''))
+  .map((entry) => relative('dist', entry.import.default).replace(/\.mjs$/, ''))
 
 await buildCode('cjs', 'cjs')
-if (esm) await buildCode('esm', 'js')
+await buildCode('esm', 'mjs')
 buildTypes()
 
 function buildCode(format, extension) {

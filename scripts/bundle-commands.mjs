@@ -1,26 +1,52 @@
-// Bundles the commands of a cluster (cli/cluster-commands.ts) and the program behind `startStore` into
-// dist/bundle/. Code that is imported on demand, such as each command, gets a chunk of its own.
+// Bundles `catenary` and the programs that it starts into dist/bundle/. Code that is imported on demand, such
+// as each command, gets a chunk of its own. The package ships this bundle instead of the compiled modules.
 // Usage: node scripts/bundle-commands.mjs
 
 import { readdirSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { basename, join } from 'node:path'
 import { build } from 'rolldown'
 
+const ROOT = join(import.meta.dirname, '..')
+/** The programs, by the names under which the code looks for them. */
+const PROGRAMS = {
+  'bundle-entry': 'cli/bundle-entry.ts',
+  'dev-page': 'cli/dev/page.ts',
+  'load-process': 'compare/load/load-process.ts',
+  'module-main': 'learn/grade/module-main.ts',
+  preload: 'compare/links/preload.ts',
+  'relay-process': 'compare/links/relay-process.ts',
+  'test-store-process': 'launcher/test-store-process.ts',
+  worker: 'sim/soak/worker.ts',
+}
+/** The only file of its package that we use. The bundle gets a copy, so that users need not install it. */
+const LUA = 'wasmoon-lua5.1/dist/liblua5.1.wasm'
+const luaFile = createRequire(import.meta.url).resolve(LUA)
+
 await build({
-  cwd: join(import.meta.dirname, '..'),
-  input: ['cli/bundle-entry.ts', 'launcher/test-store-process.ts'],
+  cwd: ROOT,
+  input: PROGRAMS,
   platform: 'node',
-  external: ['nats', 'cli-table3', 'lmdb', 'msgpackr', 'pino', 'wasmoon-lua5.1'],
+  // lmdb and msgpackr have native parts. The client library needs nats installed anyway.
+  external: ['lmdb', 'msgpackr', 'nats'],
   treeshake: { moduleSideEffects: 'no-external' },
   plugins: [
     {
+      name: 'lua',
+      renderChunk: (code) => code.replace(LUA, `./${basename(LUA)}`),
+      generateBundle() {
+        this.emitFile({ type: 'asset', fileName: basename(LUA), source: readFileSync(luaFile) })
+      },
+    },
+    {
       name: 'licenses',
       generateBundle() {
-        const source = licensesOf([...this.getModuleIds()])
+        const source = licensesOf([...this.getModuleIds(), luaFile])
         this.emitFile({ type: 'asset', fileName: 'licenses.txt', source })
       },
     },
   ],
+  experimental: { attachDebugInfo: 'none' },
   output: { dir: 'dist/bundle', cleanDir: true, chunkFileNames: '[name].js', comments: { jsdoc: false } },
 })
 

@@ -45,7 +45,7 @@ console.log([INTRODUCTION, contents.join('\n'), ...sections].filter((block) => b
 
 /** Returns the declarations that a module exports, also those of other modules. Each overload is one. */
 function exportsOf(module) {
-  const path = module.replace(/\.[jt]s$/, '.d.ts')
+  const path = module.replace(/\.m?[jt]s$/, '.d.ts')
   const source = readFileSync(path, 'utf8')
   const { program, comments } = parseSync(path, source)
   const file = {

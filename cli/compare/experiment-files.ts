@@ -1,15 +1,11 @@
 /** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { type Description, parseDescription } from '../../compare/description/description.ts'
 import { ExperimentError } from '../../compare/description/experiment-error.ts'
+import { packageFile } from '../../launcher/package-file.ts'
 
-/** The folder of the package. This file is two levels below it in the sources, and three in `dist`. */
-export const PACKAGE_FOLDER =
-  ['../..', '../../..']
-    .map((path) => fileURLToPath(new URL(path, import.meta.url)))
-    .find((folder) => existsSync(join(folder, 'package.json'))) ?? '.'
+export const PACKAGE_FOLDER = packageFile('.')
 const BUILT_IN = join(PACKAGE_FOLDER, 'compare/experiments')
 
 /** Lists the experiments that come with Catenary, such as `read-scaling` and `papers/craq-4`. */

@@ -7,10 +7,10 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import cliProgress from 'cli-progress'
 import { type Client, connect } from '../../client/index.ts'
 import { type LocalCluster, layOutCluster } from '../../launcher/local-cluster.ts'
+import { packageFile } from '../../launcher/package-file.ts'
 import type { Lab } from '../../learn/page/serve/open-lab.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -63,7 +63,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
   try {
     say(`${INTRODUCTION}\n`)
     say(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
-    const entry = fileURLToPath(new URL('../main.js', import.meta.url))
+    const entry = packageFile('dist/cli/main.js')
     const { durability, transport } = options
     cluster = await layOutCluster({ directory, entry, durability, transport, redis: 'cluster' })
     for (const process of cluster.processes) process.start()

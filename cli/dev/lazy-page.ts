@@ -15,7 +15,7 @@ export async function openLazyPage(
   let page: ReturnType<typeof openDevPage> | null = null
   const load = async () => {
     const loaded: { openDevPage: typeof openDevPage } = await import(
-      pathToFileURL(packageFile('dist/cli/dev/page.js')).href
+      pathToFileURL(packageFile('dist/bundle/dev-page.js')).href
     )
     return loaded.openDevPage(store)
   }

@@ -1,4 +1,4 @@
-/** The live page of `catenary dev`. This file is not in the bundle, and is loaded at the first visit. */
+/** The live page of `catenary dev`. It is a separate entry of the bundle, loaded at the first visit. */
 import type { DevStore } from '../../launcher/dev-store.ts'
 import { LOOPBACK } from '../../launcher/forwarder.ts'
 import { type Lab, openLab } from '../../learn/page/serve/open-lab.ts'

@@ -33,7 +33,7 @@ process.on('exit', () => {
 export class Links {
   /** The path of a Unix socket may have only about 100 bytes, so the sockets are not beside the data. */
   readonly #directory = mkdtempSync(join(tmpdir(), 'links-'))
-  readonly #relay: ChildProcess = fork(builtFile('compare/links/relay-process.js'), [], { execArgv: [] })
+  readonly #relay: ChildProcess = fork(builtFile('bundle/relay-process.js'), [], { execArgv: [] })
   readonly #exited = new Promise<void>((resolve) => {
     this.#relay.once('exit', () => resolve()).on('error', () => resolve())
   })
@@ -54,7 +54,7 @@ export class Links {
 
   /** Tells a local cluster how to start a process. One that `open` does not name dials directly. */
   readonly siteOf = (name: string): LocalSite => {
-    const preload = `--import=${pathToFileURL(builtFile('compare/links/preload.js'))}`
+    const preload = `--import=${pathToFileURL(builtFile('bundle/preload.js'))}`
     const options = `NODE_OPTIONS=${process.env['NODE_OPTIONS'] ?? ''} ${preload}`
     return { host: '127.0.0.1', launcher: ['env', options, `RELAY_VIA=${this.viaOf(name)}`] }
   }

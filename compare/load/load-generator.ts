@@ -21,7 +21,7 @@ export interface LoadGenerator {
 /** Starts a load generator in a process of its own, which keeps its compiled code from slice to slice. */
 export function startLoadGenerator(): LoadGenerator {
   // It has the servers' memory flags, so that garbage collection costs the same in all processes.
-  const child = fork(builtFile('compare/load/load-process.js'), [], {
+  const child = fork(builtFile('bundle/load-process.js'), [], {
     execArgv: [...NODE_ARGS.server],
     serialization: 'advanced',
   })

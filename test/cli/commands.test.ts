@@ -28,7 +28,7 @@ test.each(['', '--help', '--config', 'stauts', 'toString'])('all are loaded for 
 const IMPORT = /(?:^(?:import|export) (?!type )[^'=]*|\bimport\(\s*)'(\.[^']+\.ts)'/gm
 
 test('`catenary server` and the other commands of a cluster load nothing of sim, compare or learn', () => {
-  const loaded = new Set(['cli/bundle-entry.ts'])
+  const loaded = new Set(['cli/cluster-commands.ts', 'cli/command-line.ts'])
   const forbidden: string[] = []
   for (const file of loaded) {
     const source = readFileSync(join(import.meta.dirname, '../..', file), 'utf8')

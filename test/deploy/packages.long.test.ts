@@ -35,8 +35,15 @@ beforeAll(async () => {
 }, 900_000)
 afterAll(() => rmSync(project, { recursive: true, force: true }))
 
-test('the installed command runs', async () => {
-  expect(await run(['npx', '--no', '--', 'catenary', '--help'])).toContain('Start a store')
+// The package has only some files of dist/. Each of these commands needs another one of them.
+test.each([
+  ['--help', 'Start a store'],
+  ['compare --list', 'read-scaling'],
+  ['lab --export site', 'files to site'],
+  ['sim --seeds 1 --redis --duration 1', 'all is well'],
+  ['demo --exit --cities 1000', 'Stored 1,000 cities'],
+])('the installed command runs: %s', async (words, expected) => {
+  expect(await run(['npx', '--no', '--', 'catenary', ...words.split(' ')])).toContain(expected)
 })
 
 const IMPORTS = `

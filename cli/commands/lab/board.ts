@@ -1,4 +1,4 @@
-import { fileURLToPath } from 'node:url'
+import { packageFile } from '../../../launcher/package-file.ts'
 import { command } from '../../command.ts'
 import { toDuration } from '../../options/parse-values.ts'
 import { portOption, servePage } from './serve.ts'
@@ -17,7 +17,7 @@ export const boardCommand = command({
       const { StudentBoard } = await import('../../../learn/grade/student-board.ts')
       const board = new StudentBoard(() => loadStudent(file, timeoutMs))
       await board.open()
-      const pageDirectory = fileURLToPath(new URL('../../../student-page/', import.meta.url))
+      const pageDirectory = packageFile('dist/student-page')
       await servePage({ port, pageDirectory, student: (body) => board.answer(body) }).finally(() =>
         board.close(),
       )

@@ -1,4 +1,6 @@
 import { writeFile } from 'node:fs/promises'
+import { pathToFileURL } from 'node:url'
+import { packageFile } from '../../../launcher/package-file.ts'
 import type { Verdict } from '../../../sim/checker/verdict.ts'
 import { command } from '../../command.ts'
 import { flag, text } from '../../options/option-kinds.ts'
@@ -38,7 +40,7 @@ export const gradeCommand = command({
         const failure = `This violates "${first.text}": ${first.detail}`
         const trace = encodeTrace({ title: grade.title, failure, steps: first.steps.flatMap(stepLines) })
         const print = json ? note : say
-        print(`\n${new URL('../../../page/index.html', import.meta.url)}#trace=${trace}`)
+        print(`\n${pathToFileURL(packageFile('dist/page/index.html'))}#trace=${trace}`)
       }
       if (html !== undefined) await writeVerdict(html, verdict, grade.title)
     }),

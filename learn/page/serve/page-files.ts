@@ -1,7 +1,7 @@
 /** Serves the files of the built page, and no other file on this machine. */
 import { readdir, readFile } from 'node:fs/promises'
 import { extname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { packageFile } from '../../../launcher/package-file.ts'
 
 export interface PageFile {
   readonly status: number
@@ -38,5 +38,5 @@ export async function pageFiles(directory: string, path: string): Promise<PageFi
   return { status: 200, headers: { 'content-type': type }, body: await readFile(join(directory, wanted)) }
 }
 
-/** Returns the path of the built page, dist/page/. This file runs from dist/learn/page/serve/. */
-export const builtPage = (): string => fileURLToPath(new URL('../../../page/', import.meta.url))
+/** Returns the path of the built page. */
+export const builtPage = (): string => packageFile('dist/page')
