@@ -1,5 +1,5 @@
 // Prints docs/CLIENT-API.md, the reference of everything that the package exports. It reads the declarations
-// in dist/, which have the docstrings and no internal members. Usage: npm run docs:client
+// in dist/, which have the docstrings and no internal members. Usage: npm run docs
 
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -8,7 +8,7 @@ import { parseSync } from 'rolldown/utils'
 const ROOT = join(import.meta.dirname, '..')
 const INTRODUCTION = `# Client reference
 
-This page is generated from the docstrings by \`npm run docs:client\`. For a first look, read
+This page is generated from the docstrings by \`npm run docs\`. For a first look, read
 [the client's README](../client/README.md). See also [events and tracing](CLIENT-EVENTS.md),
 [the error codes](ERRORS.md) and [the recipes](RECIPES.md).
 

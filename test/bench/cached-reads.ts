@@ -2,7 +2,7 @@
  * Compares a client with a cache and a client without one, in interleaved rounds. The workloads are strong
  * reads of a thousand hot keys: alone, mixed with reads of other keys, and mixed with writes.
  *
- *     node dist/test/bench/cached-reads.js [rounds]
+ *     npm run bench cache -- [rounds]
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

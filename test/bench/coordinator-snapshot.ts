@@ -3,7 +3,7 @@
  * that snapshot takes. It uses one coordinator with 100,000 znodes of 100 bytes. A client sends one setData
  * after another while snapshots are taken.
  *
- *     node dist/test/bench/coordinator-snapshot.js [znodes]
+ *     npm run bench snapshot -- [znodes]
  */
 import { createHash } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'

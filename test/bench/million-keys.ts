@@ -3,7 +3,7 @@
  * the first read after all processes restart, and how much the restart of one member delays reads at another
  * member.
  *
- *     node dist/test/bench/million-keys.js [keys] [ordered | scattered] [main.js of another build]
+ *     npm run bench memory -- [keys] [ordered | scattered] [main.js of another build]
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

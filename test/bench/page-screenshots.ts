@@ -1,6 +1,6 @@
 /**
- * Regenerates the screenshots of the guide in docs/page: `npm run screenshots`. The moving picture of the
- * first screen needs Debian's package apngasm.
+ * Regenerates the guide's screenshots in docs/page: `npm run bench screenshots`. The moving picture of
+ * the first screen needs Debian's package apngasm.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -1,7 +1,7 @@
 /**
  * Measures the teaching page in a browser without a GPU: its size, the time until it can be used, and the
  * time from an arrow key until the next step (stop) of the guide is drawn. Run it on an idle machine: `npm
- * run bench:page`. Arguments select measurements: `essay`, `start`, `races`, `jumps`, `forwards`,
+ * run bench page`. Arguments select measurements: `essay`, `start`, `races`, `jumps`, `forwards`,
  * `backwards`.
  */
 import { readFileSync } from 'node:fs'

@@ -2,7 +2,7 @@
  * Measures what a Lua script costs the head of a chain by itself: the CPU time of a rate limiter's
  * script, and that of the same commands without a script.
  *
- *     node dist/test/bench/script-cost.js
+ *     npm run bench script
  */
 
 import type { ProgramState } from '../../chain/programs/programs.ts'

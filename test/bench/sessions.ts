@@ -2,7 +2,7 @@
  * Opens many idle sessions with many watches on three coordinators. Reports the resources that each member
  * needs, the sessions that expired wrongly, and whether every watcher was notified.
  *
- *     node --max-old-space-size=4096 dist/test/bench/sessions.js --sessions 10000 --minutes 10
+ *     npm run bench sessions -- --sessions 10000 --minutes 10
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 /**
- * Measures how fast simulations are: `node dist/test/bench/simulations.js [seeds]`. It counts CPU time, so
+ * Measures how fast simulations are: `npm run bench sim -- [seeds]`. It counts CPU time, so
  * that other work on the machine matters little. It measures after the JIT has warmed up, because most of a
  * long run is spent in that state.
  */

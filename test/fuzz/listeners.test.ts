@@ -3,7 +3,7 @@ import { startSoloTarget } from '../support/solo-target.ts'
 import { fuzz } from './fuzz.ts'
 import type { Target } from './target.ts'
 
-// `npm run fuzz:native`, `fuzz:redis` and `fuzz:zookeeper` run longer versions of these tests against real
+// `npm run fuzz native`, `fuzz redis` and `fuzz zookeeper` run longer versions of these tests against real
 // processes.
 
 let target: Target | null = null

@@ -3,7 +3,7 @@
  * medians as Markdown. A store is the folder of a built checkout, `etcd` or `zookeeper`. Each measurement
  * starts its store anew. `--only` is a regular expression that selects rows by their names.
  *
- *     node dist/test/bench/failover/main.js --rounds 3 --only '^killed,' . ../before etcd zookeeper
+ *     npm run bench failover -- --rounds 3 --only '^killed,' . ../before etcd zookeeper
  */
 import { parseArgs } from 'node:util'
 import { mdTable } from '../../../compare/report/markdown-table.ts'

@@ -3,7 +3,7 @@
  * prints the ratios of their rates. The servers take turns in short slices. redis-server is measured twice:
  * its second column would be 1 on a quiet machine. A build is the folder of a checkout; the default is `.`.
  *
- *     node dist/test/bench/redis/main.js [--rows get,hget] [--rounds 5] [--proxy] [BUILD...]
+ *     npm run bench redis -- [--rows get,hget] [--rounds 5] [--proxy] [BUILD...]
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

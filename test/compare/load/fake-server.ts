@@ -4,7 +4,7 @@ import { decodeClientBatch, encodeServerBatch } from '../../../protocol/codec/cl
 import { encodeFrame } from '../../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asSeq, asServerId } from '../../../protocol/ids.ts'
 import { evenSlotRanges } from '../../../protocol/slots.ts'
-import { listenBare } from '../../bench/bare-node/bare-socket.ts'
+import { listenBare } from './bare-socket.ts'
 
 type Asked = ClientMessage & { type: 'read' | 'write' }
 

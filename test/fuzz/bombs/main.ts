@@ -1,5 +1,5 @@
 /**
- * `npm run fuzz:bombs` opens slow and greedy connections at every listener of a small cluster, one scenario
+ * `npm run fuzz bombs` opens slow and greedy connections at every listener of a small cluster, one scenario
  * at a time. For each scenario it prints the memory (before, peak and after), the number of connections that
  * remain, and how long a well-behaved client waited. `--only TEXT` runs only the scenarios whose line
  * contains the text.

@@ -25,7 +25,7 @@ const WATCH_FOR_DOUBT = `new MutationObserver(() => {
 
 let browser: Browser
 beforeAll(async () => {
-  if (!existsSync(PAGE)) throw new Error('the page is not built: npm run build:page')
+  if (!existsSync(PAGE)) throw new Error('the page is not built: npm run build')
   browser = await startBrowser()
 })
 afterAll(() => browser?.close())

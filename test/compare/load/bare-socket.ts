@@ -1,12 +1,11 @@
-/** A minimal implementation of our framing: a handshake frame (hello), then payloads in both directions. */
+/** A minimal implementation of our framing: a handshake frame (hello), then payloads. */
 
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import { type AddressInfo, createServer, type Server } from 'node:net'
 import { decodeHello, encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../../protocol/frame.ts'
 import { VERSIONS } from '../../../protocol/versions.ts'
 
 const HOST = '127.0.0.1'
 const FRAME_BYTES_MAX = 64 * 1024 * 1024
-const READ_BUFFER_BYTES = 256 * 1024
 const HELLO: Hello = {
   from: 'bare',
   to: '',
@@ -28,39 +27,9 @@ function splitting(onPayload: OnPayload): (chunk: Uint8Array) => void {
   }
 }
 
-/**
- * Connects to a port. A payload's buffer may be overwritten once `onPayload` has returned.
- *
- * @throws if no server answers on that port.
- */
-export function dialBare(port: number, onPayload: OnPayload): Promise<{ socket: Socket; send: Send }> {
-  return new Promise((resolve, reject) => {
-    let isGreeted = false
-    const onChunk = splitting((payload) => {
-      if (isGreeted) return onPayload(payload)
-      isGreeted = true
-      resolve({ socket, send: (frame) => void socket.write(frame) })
-    })
-    const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES)
-    const callback = (bytes: number) => {
-      onChunk(buffer.subarray(0, bytes))
-      return true
-    }
-    const socket = connect({ port, host: HOST, noDelay: true, onread: { buffer, callback } })
-    socket.once('error', reject)
-    socket.once('close', () => reject(new Error('the connection was closed')))
-    socket.write(encodeFrame(encodeHello(HELLO)))
-  })
-}
-
-/**
- * Listens for connections that begin with our hello.
- *
- * @param port - Default: a free one.
- */
+/** Listens on a free port for connections that begin with our hello. */
 export async function listenBare(
   onConnection: (send: Send) => OnPayload,
-  port = 0,
 ): Promise<{ port: number; server: Server }> {
   const server = createServer({ noDelay: true }, (socket) => {
     const send = (frame: Uint8Array) => void socket.write(frame)
@@ -75,6 +44,6 @@ export async function listenBare(
       splitting((payload) => handle(payload)),
     )
   })
-  await new Promise<void>((resolve) => server.listen(port, HOST, resolve))
+  await new Promise<void>((resolve) => server.listen(0, HOST, resolve))
   return { port: (server.address() as AddressInfo).port, server }
 }

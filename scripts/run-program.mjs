@@ -1,0 +1,48 @@
+// Runs a benchmark or a fuzzer by its name, and builds first if that is needed.
+// Usage: npm run bench NAME -- [OPTIONS], or npm run fuzz NAME -- [OPTIONS]
+
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+
+/** For each name: the arguments of `node`, and what the program does. Later options override earlier ones. */
+const PROGRAMS = {
+  bench: {
+    cache: ['cached-reads.js', 'a client with a cache against one without'],
+    failover: ['failover/main.js', 'the failover of builds, etcd and ZooKeeper'],
+    memory: ['million-keys.js', 'import, memory and restart with many keys'],
+    page: ['page-times.js', 'the size and the speed of the teaching page'],
+    paired: ['paired/main.js', 'two builds, in alternating slices'],
+    redis: ['redis/main.js', 'Redis commands against redis-server'],
+    screenshots: ['page-screenshots.js', 'makes the pictures in docs/page again'],
+    script: ['script-cost.js', 'the CPU time of a Lua script'],
+    sessions: ['--max-old-space-size=4096 sessions.js', 'many idle sessions at the coordinators'],
+    sim: ['simulations.js', 'the speed of the simulator'],
+    snapshot: ['coordinator-snapshot.js', 'how much a snapshot delays a coordinator'],
+  },
+  fuzz: {
+    bombs: ['bombs/main.js', 'slow and greedy connections at every listener'],
+    native: ['main.js --native 1000000 --http 100000', 'hostile input at the native, peer and http ports'],
+    redis: ['main.js --redis 1000000', 'hostile input at the Redis port'],
+    zookeeper: ['main.js --zookeeper 1000000', 'hostile input at the ZooKeeper port'],
+  },
+}
+
+const [kind, name = '', ...options] = process.argv.slice(2)
+const programs = PROGRAMS[kind]
+if (!Object.hasOwn(programs, name)) {
+  if (name !== '') console.error(`There is no program named "${name}".`)
+  console.error(`Usage: npm run ${kind} NAME -- [OPTIONS]\n`)
+  for (const [known, [, what]] of Object.entries(programs)) console.error(`  ${known.padEnd(12)} ${what}`)
+  process.exit(2)
+}
+
+const folder = join(import.meta.dirname, '../dist/test', kind)
+const words = programs[name][0].split(' ').map((word) => (word.endsWith('.js') ? join(folder, word) : word))
+runNode([join(import.meta.dirname, 'build-if-needed.mjs')])
+runNode([...words, ...options])
+
+/** Runs Node.js, and ends this process too if it fails. */
+function runNode(words) {
+  const { status } = spawnSync(process.execPath, words, { stdio: 'inherit' })
+  if (status !== 0) process.exit(status ?? 1)
+}
