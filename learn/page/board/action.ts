@@ -2,111 +2,106 @@
  * All actions that a visitor can perform in a run. Each action is recorded with its time, so a link that
  * contains all actions can replay the run.
  */
-import {
-  type Check,
-  flag,
-  maybe,
-  nullable,
-  number,
-  type OneOf,
-  oneOf,
-  recordOf,
-  text,
-  whole,
-} from './checks.ts'
+import * as v from 'valibot'
+import type { Parsed } from '../../../protocol/json.ts'
+import { firstError, matching, number, whole } from './field-schemas.ts'
 
 /** The highest event number or message number that an action may name. */
 export const EVENTS_MAX = 1e9
 
-const node: Check<string> = (value) =>
-  typeof value === 'string' && /^(n|coordinator-|client-)[1-9][0-9]?$/.test(value)
-    ? null
-    : 'must name a process, as n1, coordinator-1 or client-1'
+const node = matching(
+  /^(n|coordinator-|client-)[1-9][0-9]?$/,
+  'must name a process, as n1, coordinator-1 or client-1',
+)
+const path = matching(/^(\/[A-Za-z0-9._-]{1,40}){1,8}$/, 'must be a path, as /app/lock')
+// Texts must be printable, with one byte for each character, because keys are byte strings.
+const key = matching(/^[\x20-\x7e]{1,64}$/, 'must be a text of 1 to 64 plain characters')
+const value = matching(/^[\x20-\x7e]{0,256}$/, 'must be a text of 0 to 256 plain characters')
 
-const path: Check<string> = (value) =>
-  typeof value === 'string' && /^(\/[A-Za-z0-9._-]{1,40}){1,8}$/.test(value)
-    ? null
-    : 'must be a path, as /app/lock'
+const kind = <const Type extends string, const Fields extends v.ObjectEntries>(type: Type, fields: Fields) =>
+  v.strictObject({ type: v.literal(type), ...fields })
 
-const key = text(1, 64)
-const value = text(0, 256)
-
-const CLIENT_OPERATIONS = {
-  put: { key, value },
-  append: { key, value },
-  increment: { key, by: whole(-1_000_000, 1_000_000) },
+const CLIENT_OPERATION = v.variant('type', [
+  kind('put', { key, value }),
+  kind('append', { key, value }),
+  kind('increment', { key, by: whole(-1_000_000, 1_000_000) }),
   /** If `expect` is null, the key must be absent. */
-  cas: { key, expect: nullable(value), value },
-  delete: { key },
-  get: {
+  kind('cas', { key, expect: v.nullable(value), value }),
+  kind('delete', { key }),
+  kind('get', {
     key,
     /** The replica that must answer. By default the client chooses one. */
-    at: maybe(node),
+    at: v.optional(node),
     /** Default: strong. */
-    consistency: maybe(oneOf('strong', 'eventual', 'bounded-age', 'bounded-versions')),
+    consistency: v.optional(v.picklist(['strong', 'eventual', 'bounded-age', 'bounded-versions'])),
     /** The staleness bound: in ms for `bounded-age`, in versions for `bounded-versions`. */
-    bound: maybe(whole(0, 1_000_000)),
-  },
-}
+    bound: v.optional(whole(0, 1_000_000)),
+  }),
+])
 
-const ZNODE_OPERATIONS = {
-  create: { path, data: value, ephemeral: maybe(flag), sequential: maybe(flag) },
-  set: { path, data: value },
-  get: { path, watch: maybe(flag) },
-  delete: { path },
-  sync: { path },
-}
+const ZNODE_OPERATION = v.variant('type', [
+  kind('create', {
+    path,
+    data: value,
+    ephemeral: v.optional(v.boolean()),
+    sequential: v.optional(v.boolean()),
+  }),
+  kind('set', { path, data: value }),
+  kind('get', { path, watch: v.optional(v.boolean()) }),
+  kind('delete', { path }),
+  kind('sync', { path }),
+])
 
 const LINK = { from: node, to: node }
 
-const ACTIONS = {
-  client: { client: node, op: recordOf(CLIENT_OPERATIONS) },
+const ACTION = v.variant('type', [
+  kind('client', { client: node, op: CLIENT_OPERATION }),
   /** A request to the coordinators, sent in the visitor's own session. */
-  znode: { op: recordOf(ZNODE_OPERATIONS) },
-  crash: { node },
-  restart: { node },
-  pause: { node },
-  resume: { node },
-  'power-cut': { node },
+  kind('znode', { op: ZNODE_OPERATION }),
+  kind('crash', { node }),
+  kind('restart', { node }),
+  kind('pause', { node }),
+  kind('resume', { node }),
+  kind('power-cut', { node }),
   /** All servers and coordinators lose power at once. */
-  blackout: {},
+  kind('blackout', {}),
   /** Adds `costMs` to every event that the process handles. 0 restores the normal speed. */
-  slow: { node, costMs: number(0, 5_000) },
+  kind('slow', { node, costMs: number(0, 5_000) }),
   /** Sets the rate of the process's clock. A correct clock has rate 1. */
-  skew: { node, rate: number(0.2, 5) },
-  cut: { ...LINK, both: flag },
-  heal: { ...LINK, both: flag },
+  kind('skew', { node, rate: number(0.2, 5) }),
+  kind('cut', { ...LINK, both: v.boolean() }),
+  kind('heal', { ...LINK, both: v.boolean() }),
   /** Cuts a process off from all servers and coordinators. Clients still reach it. */
-  isolate: { node },
-  rejoin: { node },
-  'heal-all': {},
-  'slow-link': { ...LINK, factor: number(1, 1_000) },
-  message: {
+  kind('isolate', { node }),
+  kind('rejoin', { node }),
+  kind('heal-all', {}),
+  kind('slow-link', { ...LINK, factor: number(1, 1_000) }),
+  kind('message', {
     id: whole(1, EVENTS_MAX),
     /**
      * Links are FIFO. So `deliver` also delivers the earlier messages of the link, and `hold` and `delay`
      * also block the later ones.
      */
-    do: oneOf('drop', 'deliver', 'hold', 'delay'),
+    do: v.picklist(['drop', 'deliver', 'hold', 'delay']),
     /** Length of a `delay`. Default: 100. */
-    byMs: maybe(number(0, 60_000)),
-  },
+    byMs: v.optional(number(0, 60_000)),
+  }),
   /** The operator asks a server to leave its chains, or lets it come back. */
-  drain: { node },
-  undrain: { node },
+  kind('drain', { node }),
+  kind('undrain', { node }),
   /** Adds an empty server. */
-  'add-server': {},
+  kind('add-server', {}),
   /** The operator moves the hash slot (the group of keys) that contains this key to the next chain. */
-  'move-slot': { key },
-}
+  kind('move-slot', { key }),
+])
 
-export type ClientOperation = OneOf<typeof CLIENT_OPERATIONS>
-export type ZnodeOperation = OneOf<typeof ZNODE_OPERATIONS>
-export type Action = OneOf<typeof ACTIONS>
+export type ClientOperation = Parsed<typeof CLIENT_OPERATION>
+export type ZnodeOperation = Parsed<typeof ZNODE_OPERATION>
+export type Action = Parsed<typeof ACTION>
 export type ReadConsistency = NonNullable<Extract<ClientOperation, { type: 'get' }>['consistency']>
 
 /** Validates an action. Returns an error message, or null if the action is valid. */
-export const wrongAction = recordOf(ACTIONS)
+export const wrongAction = (action: unknown): string | null => firstError(ACTION, action)
 
 export interface TimedAction {
   /** Virtual ms since the run began. */

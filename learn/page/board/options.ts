@@ -1,43 +1,42 @@
 /** The options of a run on the page. */
-import { type Check, type Checks, flag, number, oneOf, whole } from './checks.ts'
+import * as v from 'valibot'
+import type { Parsed } from '../../../protocol/json.ts'
+import { number, whole } from './field-schemas.ts'
 import { isMutant, type MutantName } from './mutants.ts'
 
-const mutant: Check<MutantName | null> = (name) =>
-  name === null || isMutant(name) ? null : 'is no rule that can be left out'
-
-export const OPTIONS = {
+export const OPTIONS = v.strictObject({
   /** The seed of all random numbers. */
   seed: whole(0, 2 ** 32 - 1),
   servers: whole(1, 7),
-  coordinators: oneOf(1, 3, 5),
+  coordinators: v.picklist([1, 3, 5]),
   /** The number of clients. They are named `client-1`, `client-2` and so on. */
   clients: whole(1, 8),
   chains: whole(1, 3),
   /** Wanted number of members of each chain, at most `servers`. The other servers are spares. */
   replicationFactor: whole(1, 7),
   /** `chain`: strong reads go to the tail only (van Renesse and Schneider). */
-  replication: oneOf('craq', 'chain'),
+  replication: v.picklist(['craq', 'chain']),
   sessionTimeoutMs: whole(500, 60_000),
   /** The mean one-way latency. Each message takes between 0.5 and 1.5 times this value. */
   latencyMs: number(0.1, 200),
   /** Time that a disk takes to make a record durable. */
   fsyncMs: number(0.05, 500),
   /** With `memory`, writes do not wait for the disk, so a power cut can lose them. */
-  durability: oneOf('sync', 'interval', 'memory'),
+  durability: v.picklist(['sync', 'interval', 'memory']),
   /** If true, clients generate requests automatically. */
-  workload: flag,
+  workload: v.boolean(),
   /**
    * If true, each write carries a unique id, so that a retried write is applied only once. Each client's
    * first write then adds an extra log entry that opens the client's session.
    */
-  exactlyOnce: flag,
+  exactlyOnce: v.boolean(),
   /** A coordinator takes a snapshot after this many entries. */
   snapshotEntries: whole(20, 100_000),
   /** The protocol rule that is switched off. */
-  mutant,
-}
+  mutant: v.nullable(v.custom<MutantName>(isMutant, 'is no rule that can be left out')),
+})
 
-export type BoardOptions = Checks<typeof OPTIONS>
+export type BoardOptions = Parsed<typeof OPTIONS>
 
 export const DEFAULT_OPTIONS: BoardOptions = {
   seed: 1,

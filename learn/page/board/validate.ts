@@ -1,6 +1,8 @@
 /** Validates links, scenarios and forms. Errors are returned, never thrown. */
+import * as v from 'valibot'
+import { anyObject } from '../../../protocol/json.ts'
 import { EVENTS_MAX, type TimedAction, wrongAction } from './action.ts'
-import { isRecord, maybe, number, whole, wrongField } from './checks.ts'
+import { firstError, number, whole } from './field-schemas.ts'
 import { type BoardOptions, DEFAULT_OPTIONS, OPTIONS } from './options.ts'
 
 export interface Wrong {
@@ -15,11 +17,11 @@ export const RUN_MS_MAX = 3_600_000
 
 /** Completes options with the defaults, and checks them. */
 export function checkOptions(said: unknown): BoardOptions | Wrong {
-  if (!isRecord(said)) return { error: 'the options must be a record' }
+  if (!v.is(anyObject, said)) return { error: 'the options must be a record' }
   for (const name of Object.keys(said))
-    if (!Object.hasOwn(OPTIONS, name)) return { error: `there is no option ${name.slice(0, 40)}` }
+    if (!Object.hasOwn(OPTIONS.entries, name)) return { error: `there is no option ${name.slice(0, 40)}` }
   const options: BoardOptions = { ...DEFAULT_OPTIONS, ...said }
-  const wrong = wrongField(OPTIONS, options)
+  const wrong = firstError(OPTIONS, options)
   if (wrong !== null) return { error: wrong }
   const { replicationFactor, servers, sessionTimeoutMs, latencyMs } = options
   if (replicationFactor > servers)
@@ -46,15 +48,15 @@ export function checkActions(said: unknown): readonly TimedAction[] | Wrong {
 }
 
 function wrongTimed(timed: unknown, lastMs: number, lastAfter: number): string | null {
-  if (!isRecord(timed)) return 'must be a record'
-  const { atMs, after, action } = timed
-  const wrong = number(lastMs, RUN_MS_MAX)(atMs)
+  if (!v.is(anyObject, timed)) return 'must be a record'
+  const { atMs, after, action }: { atMs?: unknown; after?: unknown; action?: unknown } = timed
+  const wrong = firstError(number(lastMs, RUN_MS_MAX), atMs)
   if (wrong !== null) return `its time ${wrong}`
-  const miscounted = maybe(whole(lastAfter, EVENTS_MAX))(after)
+  const miscounted = firstError(v.optional(whole(lastAfter, EVENTS_MAX)), after)
   return miscounted === null ? wrongAction(action) : `its count of events ${miscounted}`
 }
 
 export function checkUntil(untilMs: unknown): string | null {
-  const wrong = number(0, RUN_MS_MAX)(untilMs)
+  const wrong = firstError(number(0, RUN_MS_MAX), untilMs)
   return wrong === null ? null : `the length of the run ${wrong}`
 }

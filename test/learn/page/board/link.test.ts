@@ -82,6 +82,20 @@ describe('links and scenarios', () => {
     expect(errorOf([{}, [[5, 1, { type: 'crash', node: '../x' }]], 0])).toMatch(
       /action 1: node must name a process/,
     )
+    const put = { type: 'put', key: 'x', value: '1' }
+    for (const [action, error] of [
+      [7, 'must be a record'],
+      [{ type: 'crash' }, 'node is missing'],
+      [{ type: 'crash', node: 'n1', constructor: 1 }, 'constructor is unknown'],
+      [{ type: 'cut', from: 'n1', to: 'n2', both: 1 }, 'both must be true or false'],
+      [{ type: 'message', id: 1, do: 'eat' }, 'do must be one of drop, deliver, hold, delay'],
+      [{ type: 'znode', op: put }, 'op type must be one of create, set, get, delete, sync'],
+      [
+        { type: 'client', client: 'client-1', op: { ...put, key: 'a\tb' } },
+        'op key must be a text of 1 to 64 plain characters',
+      ],
+    ])
+      expect(errorOf([{}, [[5, 1, action]], 0])).toBe(`This run cannot be shown: action 1: ${error}.`)
     expect(errorOf([{}, Array(5000).fill([1, 1, { type: 'heal-all' }]), 0])).toMatch(/too many/)
     expect(errorOf([{}, [], 1e15])).toMatch(/length of the run/)
     expect(errorOf({ a: 1 })).toMatch(/damaged/)
