@@ -38,6 +38,8 @@ function checkName(path, line, name, link) {
 function defines(source, name) {
   const escaped = name.replace(/[$#]/g, '\\$&')
   const declared = `^(?:export )?(?:abstract |async )?(?:function\\*?|class|const|interface|type) ${escaped}\\b`
-  const member = `^  (?:(?:async|get|set|static|override|protected|readonly) |\\*)*${escaped}(?: = |[(<].*[{(]$)`
+  const modifiers = '(?:(?:async|get|set|static|override|protected|readonly) |\\*)*'
+  const parametersOnOwnLines = '\\(\\n(?:    .*\\n)+  \\).* \\{$'
+  const member = `^  ${modifiers}${escaped}(?: = |[(<].*[{(]$|${parametersOnOwnLines})`
   return new RegExp(`${declared}|${member}`, 'm').test(source)
 }
